@@ -58,7 +58,7 @@ _PROBLEMS = (
         "Open",
         "view_attention",
         _READ,
-        also=("view_release_timers",),
+        also=("view_release_timers", "view_release_backlogs"),
         finder="Problems",
         keywords="attention incident incidents stalls stuck",
     ),

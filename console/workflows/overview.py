@@ -116,9 +116,10 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
                 stall["retry_now_url"] = page.url("repair_new", "retry_now", element=stall["element_id"], **held)
             if stall["reason"] == "suspended":
                 stall["resume_url"] = page.url("repair_new", "resume", **held)
-            if stall["reason"] == "overdue_timer" and stall["subject"] == "held":
+            if stall["reason"] in ("overdue_timer", "long_wait") and stall["subject"] == "held":
+                stall["release_kind"] = "timer" if stall["reason"] == "overdue_timer" else "backlog"
                 stall["release_url"] = page.url(
-                    "release_timers", process=stall["process_id"], element=stall["element_id"]
+                    f"release_{stall['release_kind']}s", process=stall["process_id"], element=stall["element_id"]
                 )
             if stall["reason"] == "overdue_task" and Permission.TASKS_MANAGE in page.actor.permissions:
                 place = {"process": stall["process_id"], "element": stall["element_id"]}

@@ -19,7 +19,7 @@ from console.workflows import (
 )
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
-from console.workflows.manual_actions import publishing, sample_shop, starts, timer_releases, waiting_steps
+from console.workflows.manual_actions import publishing, releases, sample_shop, starts, waiting_steps
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
@@ -114,7 +114,8 @@ urlpatterns = [
     path(f"{_VIEW}/erasures/new", erasures.erasure_new, name="view_erasure_new"),
     path(f"{_VIEW}/erasures/<slug:erasure_id>", erasures.erasure, name="view_erasure"),
     path(f"{_VIEW}/pause-process", controls.pause, {"is_paused": True}, name="view_pause"),
-    path(f"{_VIEW}/release-timers", timer_releases.release_timers, name="view_release_timers"),
+    path(f"{_VIEW}/release-timers", releases.release_timers, name="view_release_timers"),
+    path(f"{_VIEW}/release-backlogs", releases.release_backlogs, name="view_release_backlogs"),
     path(f"{_VIEW}/resume-process", controls.pause, {"is_paused": False}, name="view_resume"),
     path(f"{_VIEW}/cancel-instances", controls.remove, {"noun": "instance"}, name="view_cancel_instances"),
     path(f"{_VIEW}/delete-messages", controls.remove, {"noun": "message"}, name="view_delete_messages"),

@@ -211,6 +211,9 @@ RULES = {
     "release_timers": Rule(
         "cluster.timers_released", "Released timers that waited for a partition", of_response=_count
     ),
+    "release_backlogs": Rule(
+        "cluster.backlogs_released", "Released backlogs that waited for a partition", of_response=_count
+    ),
     "resume_process": Rule("cluster.process_resumed", "Resumed a process"),
     "cancel_process_instances": Rule(
         "cluster.instances_cancelled", "Cancelled the instances of a process", of_response=_count

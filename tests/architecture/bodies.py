@@ -67,6 +67,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages"): {"name": "other"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/signals"): {"name": "other"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/timers/release"): {"process_id": "other"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/backlogs/release"): {"process_id": "other"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/waits/<str:wait_key>/error"): {"code": "EMPTY"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/upload"): _FILE,
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/documents"): _FILE,

@@ -143,7 +143,7 @@ def test_console_change_records_one_event(
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
             if route.pattern.endswith("/view/start"):
                 query = {"definition": view_engine.deploy("orders")}
-            if route.pattern.endswith("/release-timers"):
+            if route.pattern.endswith(("/release-timers", "/release-backlogs")):
                 query = {"process": "orders"}
             if route.pattern.endswith("/saved-views"):
                 query = {"page": "jobs"}

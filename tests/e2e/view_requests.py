@@ -63,6 +63,7 @@ CONSOLE_PAGES = (
     "matches?q={variable}",
     "pause-process?name={process_id}",
     "release-timers?process={process_id}&element={request_text}",
+    "release-backlogs?process={process_id}&element={request_text}",
     "cancel-instances?name={process_id}",
     "delete-messages?name={message_name}",
     "sources",
@@ -349,7 +350,9 @@ class ViewRequests:
         self.expect(200, "POST", "processes/{process_id}/pause")
         assert self.submit("resume-process?name={process_id}")
         self.expect(200, "POST", "timers/release", {"process_id": self._names["process_id"], "element_id": text})
+        self.expect(200, "POST", "backlogs/release", {"process_id": self._names["process_id"], "element_id": text})
         assert self.submit("release-timers?process={process_id}&element={request_text}")
+        assert self.submit("release-backlogs?process={process_id}&element={request_text}")
         self.expect(200, "POST", "processes/{process_id}/cancellation?dry_run=true")
         self.expect(404, "POST", "processes/{request_text}/cancellation")
         self.expect(200, "POST", "messages/deletion", {"name": text, "correlation_key": text})

@@ -1,6 +1,6 @@
 // Shows the page of a short action in a dialog, so that the reader keeps their place. Each also works as a page.
 (() => {
-  const ACTION = /\/view\/(repairs\/new\/(?!migrate)\w+|waits\/\d+\/[\w-]+|job-limit|release-timers|(pause|resume)-process|cluster-variables\/(edit|delete))$/;
+  const ACTION = /\/view\/(repairs\/new\/(?!migrate)\w+|waits\/\d+\/[\w-]+|job-limit|release-(timers|backlogs)|(pause|resume)-process|cluster-variables\/(edit|delete))$/;
   const BATCH = /\/view\/repairs\/\d+$/;
   const POLL_MILLISECONDS = 1000;
   if (ACTION.test(location.pathname)) return;

@@ -23,6 +23,7 @@ _SENTENCES = {
     "publish_message": "Message published",
     "broadcast_signal": "Signal broadcast",
     "release_timer": "Timer released",
+    "release_backlog": "Backlog released",
     "trigger_timer": "Timer triggered",
     "claim_task": "Task claimed",
     "assign_task": "Task handed over",

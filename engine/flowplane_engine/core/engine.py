@@ -783,6 +783,10 @@ class Engine:
         """Let a held timer fire, although another partition may have an earlier message or signal."""
         self._catcher.turns.release(key)
 
+    def release_backlog(self, key: int) -> None:
+        """Let a subscription's wait end, although a partition that does not answer has earlier messages for it."""
+        self._catcher.turns.release_backlog(key)
+
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.find_instance(key)
         if instance is None or not instance.is_process_instance:
@@ -1009,6 +1013,8 @@ class Engine:
                 count += 1
         self._deferred.drop(taken)
         self._catcher.turns.lending.recall(taken)
+        if not keys:
+            self._messages.end_empty_backlogs()
         if self.state.holds:
             self._catcher.turns.drop_messages(taken)
             self._execution.run()

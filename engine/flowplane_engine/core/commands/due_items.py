@@ -164,7 +164,7 @@ class DueItems:
     def _process_queues(self, may_go_on: Callable[[], bool], *, has_room: bool) -> None:
         """Take holds and due times in turns, so that a job's timeout never waits for many holds."""
         state = self._state
-        ready = self._turns.ready
+        ready = self._turns.wakeups.ready
         processed_until = 0
         # Items that must wait emit no events, so `may_go_on` alone would not bound this loop.
         for _ in range(10 * MAX_DUE_EVENTS):
@@ -225,7 +225,7 @@ class DueItems:
         if isinstance(wait, Timer) and 0 < wait.due <= self._state.now:
             self._process_wait(wait)
         elif isinstance(wait, PostponedStep) and not wait.due:
-            if self._turns.admit_step(wait):
+            if self._turns.ends.admit_step(wait):
                 self._continue_step(wait)
         elif wait is None or hold.step is None or stands_still(self._tokens, wait):
             self._turns.dismiss(key)

@@ -99,7 +99,7 @@ class Jobs:
         settings = job.owner.element.camunda7
         if settings and settings.error_definitions and self.throw_defined_error(key, variables, local_variables):
             return None
-        may_be_late = self._turns.may_be_behind()
+        may_be_late = self._turns.ends.may_be_behind()
         if may_be_late and self._hold_result(job, variables, local_variables):
             return None
         if settings and key in self._state.user_tasks:
@@ -114,7 +114,7 @@ class Jobs:
             self._tokens.emit(WaitEnded(key))
             self._tokens.complete(job.owner, variables)
             if may_be_late:
-                self._turns.admit_end(job.owner)
+                self._turns.ends.admit(job.owner)
             if local_variables != NO_VARIABLES:
                 # These come last, or they would catch the other variables of the same names.
                 self._tokens.write(job.owner.key, local_variables, job.owner.key)
@@ -137,7 +137,7 @@ class Jobs:
         if not self._late.check_completion(job, variables, can_hold=can_hold):
             return False
         self._tokens.emit(WaitEnded(job.key))
-        self._turns.hold_end(job.owner, variables)
+        self._turns.ends.hold(job.owner, variables)
         return True
 
     def fail(
@@ -190,7 +190,7 @@ class Jobs:
         if job.listener_event:
             reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
-        if self._turns.may_be_behind():
+        if self._turns.ends.may_be_behind():
             self._late.check_error(job)
         check_room(self._tokens, job.owner, variables)
         self._turns.follow_late_work(job)

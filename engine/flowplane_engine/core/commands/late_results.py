@@ -21,7 +21,7 @@ _MISSED_BACK_OFF_MS: Final = 86_400_000
 
 
 class LateResults:
-    """Rejects, holds or admits what a worker reports while `Turns.may_be_behind`."""
+    """Rejects, holds or admits what a worker reports while `Ends.may_be_behind`."""
 
     def __init__(self, tokens: Tokens, turns: Turns) -> None:
         self._tokens = tokens
@@ -49,7 +49,7 @@ class LateResults:
 
     def _list_earlier(self, job: Job) -> list[Rival]:
         """Whichever event wins the race of an interrupting timer, the job ends. So the answer need not wait."""
-        earlier = self._turns.list_earlier(job.owner)
+        earlier = self._turns.ends.list_earlier(job.owner)
         if any(isinstance(rival, Timer) and interrupts(rival, job.owner) for rival in earlier):
             reason = f"Job {job.key} has missed a deadline, which ends it."
             if job.key not in self._state.user_tasks and (job.is_active or job.worker) and job.retries > 0:
@@ -59,7 +59,7 @@ class LateResults:
         return earlier
 
     def _refuse_if_delayed(self, job: Job, rivals: list[Rival]) -> None:
-        if any(map(self._turns.may_have_backlog, rivals)):
+        if any(map(self._turns.ends.may_have_backlog, rivals)):
             raise CommandTooEarly(f"Job {job.key} must follow earlier messages, which its instance has yet to handle.")
         silences = (peer.silent_since for peer in self._turns.progress.peers.values())
         has_outage = any(map(self._tokens.moments.is_late, filter(None, silences)))

@@ -64,7 +64,7 @@ class Suspensions:
                 continue
             for arrival in hold.arrivals:
                 self._turns.lending.note_arrival(key, arrival)
-            self._turns.woken[key] = None
+            self._turns.wakeups.woken[key] = None
         return True
 
     def _check_not_staged(self, root: ElementInstance) -> None:

@@ -164,7 +164,7 @@ class Execution:
             if is_settled:
                 if self._state.holds:
                     has_room = self._has_half_left(done, last_byte, last_effort)
-                    if self._turns.woken and checks < CHECKS_AT_ONCE and has_room:
+                    if self._turns.wakeups.woken and checks < CHECKS_AT_ONCE and has_room:
                         checks += 1
                         self._arrivals.continue_woken()
                         continue
@@ -206,7 +206,7 @@ class Execution:
     def _do(self, instance: ElementInstance, step: Step) -> None:
         savepoint = take_savepoint(self._tokens)
         try:
-            if step is _FINISH and self._turns.may_owe_events() and not self._turns.admit_end(instance):
+            if step is _FINISH and self._turns.ends.may_owe_events() and not self._turns.ends.admit(instance):
                 return
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return

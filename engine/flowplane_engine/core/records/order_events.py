@@ -166,6 +166,24 @@ class SharingChanged(Event, tag=114):
     is_shared: bool
 
 
+class RemoteBacklogNoted(Event, tag=181):
+    """Another partition has further buffered messages for a subscription.
+
+    Attributes:
+        is_stalled: something waits for these messages, but that partition does not answer.
+    """
+
+    key: int
+    partition: int
+    is_stalled: bool = False
+
+
+class RemoteBacklogEnded(Event, tag=182):
+    """Those messages have arrived, or a person has decided that nothing waits for them."""
+
+    key: int
+
+
 class InstanceSuspended(Event, tag=140):
     """An instance tree stands still, and takes these holds with it. For the times, see `Suspension`."""
 

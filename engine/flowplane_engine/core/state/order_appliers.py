@@ -31,6 +31,7 @@ class _Tables(Protocol):
     suspension_marks: dict[int, int]
     loans: dict[int, Loans]
     shared_topics: set[int]
+    remote_backlogs: dict[int, e.RemoteBacklogNoted]
 
     def restore_message(self, message: Message) -> None: ...
 
@@ -58,6 +59,8 @@ class OrderAppliers:
             e.LoansQueried: lambda event: state.loans[event.partition].note_question(event.question),
             e.LoansSettled: self._settle_loans,
             e.SharingChanged: self._change_sharing,
+            e.RemoteBacklogNoted: self._note_backlog,
+            e.RemoteBacklogEnded: self._end_backlog,
             e.InstanceSuspended: self._suspend,
             e.ArrivalKept: self._keep_arrival,
             e.KeptMessagesDeleted: self._delete_kept,
@@ -138,6 +141,12 @@ class OrderAppliers:
         left = self._state.loans.pop(event.partition).settle(event.answer)
         if left.held or left.recent:
             self._state.loans[event.partition] = left
+
+    def _note_backlog(self, event: e.RemoteBacklogNoted) -> None:
+        self._state.remote_backlogs[event.key] = event
+
+    def _end_backlog(self, event: e.RemoteBacklogEnded) -> None:
+        del self._state.remote_backlogs[event.key]
 
     def _change_sharing(self, event: e.SharingChanged) -> None:
         if event.is_shared:

@@ -81,6 +81,7 @@ def list_memory(state: State) -> rows.Tables:
         import_ledger=state.import_ledger,
         deployments=list(state.deployments.values()),
         untimed_change_at=state.untimed_changes.for_all,
+        remote_backlogs=dict(sorted(state.remote_backlogs.items())),
     )
 
 
@@ -131,6 +132,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.kept_signals = tables.kept_signals
     state.suspension_marks = tables.suspension_marks
     state.loans = tables.loans
+    state.remote_backlogs = tables.remote_backlogs
     state.shared_topics = set(tables.shared_topics)
     state.deferred_requests = tables.deferred_requests
     state.erased_roots = set(tables.erased_roots)

@@ -42,6 +42,8 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
         yield from _list_wait_events(wait)
         if (hold := tables.holds.get(wait.key)) is not None and hold.until:
             yield e.TimerHeld(wait.key, hold.due, hold.until)
+        if (backlog := tables.remote_backlogs.get(wait.key)) is not None:
+            yield backlog
     for message in rows.unpack(tables.messages, rows.MESSAGES):
         yield e.MessagePublished(
             message.key,

@@ -151,6 +151,8 @@ class State:
         self.signals: deque[e.SignalPostponed] = deque()
         # The backlogs by the keys of their subscriptions. The first backlog has waited for the longest time.
         self.backlogs: dict[int, e.BacklogPostponed] = {}
+        # Those that other partitions have reported for subscriptions of this one.
+        self.remote_backlogs: dict[int, e.RemoteBacklogNoted] = {}
         # What waits for its turn, by the key of its timer or subscription. That may be paged out.
         self.holds: dict[int, Hold] = {}
         self.kept_signals = KeptSignals()

@@ -21,6 +21,7 @@ from flowplane_engine.core.records.events import (
     Delay,
     DeploymentRecorded,
     IncidentReason,
+    RemoteBacklogNoted,
     RequestDeferred,
     SignalPostponed,
     Step,
@@ -253,6 +254,7 @@ class Tables(_Row):
     deployments: list[DeploymentRecorded] = []
     import_ledger: ImportLedger = msgspec.field(default_factory=ImportLedger)
     untimed_change_at: int = 0
+    remote_backlogs: dict[int, RemoteBacklogNoted] = {}
 
 
 _encoder = msgspec.msgpack.Encoder()

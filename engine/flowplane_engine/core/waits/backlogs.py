@@ -182,13 +182,26 @@ class Backlogs:
         for key, backlog in list(state.backlogs.items()):
             if (backlog.name, backlog.correlation_key) != topic or not _includes(backlog, message):
                 continue
-            state.pages.load_remote(topic)
-            subscription = state.remote_subscriptions.get(topic, {}).get(key) or state.find_wait(key)
-            if not isinstance(subscription, MessageSubscription | Subscribe):
-                continue
-            if subscription.process_id not in message.received_by:
+            subscription = self._find_subscription(backlog)
+            if subscription is not None and subscription.process_id not in message.received_by:
                 keys.append(key)
         return keys
+
+    def list_empty(self) -> list[int]:
+        """Return the keys of the subscriptions whose backlogs have no message left."""
+        keys = []
+        for key, backlog in list(self._state.backlogs.items()):
+            subscription = self._find_subscription(backlog)
+            if subscription is None or not any(list_available(self._tokens, subscription, backlog.after, 1)):
+                keys.append(key)
+        return keys
+
+    def _find_subscription(self, backlog: BacklogPostponed) -> MessageSubscription | Subscribe | None:
+        state = self._state
+        topic = (backlog.name, backlog.correlation_key)
+        state.pages.load_remote(topic)
+        subscription = state.remote_subscriptions.get(topic, {}).get(backlog.key) or state.find_wait(backlog.key)
+        return subscription if isinstance(subscription, MessageSubscription | Subscribe) else None
 
 
 def _includes(backlog: BacklogPostponed, message: Message) -> bool:

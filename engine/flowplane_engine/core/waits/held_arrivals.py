@@ -41,11 +41,11 @@ class HeldArrivals:
 
     def continue_woken(self) -> None:
         """Check the next hold that the present command has affected. A timer only ever fires as a due item."""
-        key, _ = self._turns.woken.popitem(last=False)
-        self._tokens.on_rollback(self._turns.ready.setdefault, key)
+        key, _ = self._turns.wakeups.woken.popitem(last=False)
+        self._tokens.on_rollback(self._turns.wakeups.ready.setdefault, key)
         hold = self._state.holds.get(key)
         if hold is not None and hold.due:
-            self._turns.ready[key] = None
+            self._turns.wakeups.ready[key] = None
         elif hold is not None:
             self.deliver_next(key)
 
@@ -59,8 +59,8 @@ class HeldArrivals:
         if self._turns.is_early(receiver, arrival):
             return
         self._tokens.emit(ArrivalTaken(key))
-        self._turns.woken[key] = None
-        self._turns.wake(key)
+        self._turns.wakeups.woken[key] = None
+        self._turns.wakeups.wake(key)
         content = arrival.content
         if not self._catcher.check_room(receiver, content.variables):
             if isinstance(content, DeliverMessage):

@@ -44,6 +44,7 @@ from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
 from flowplane_engine.core.waits.stops import check_not_stopped
 from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
+from flowplane_engine.core.waits.turn_times import has_missed_deadline
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -183,7 +184,7 @@ class MessageBroker:
         if not isinstance(subscription, MessageSubscription):
             return []
         self._check_direct(subscription, variables)
-        if not self._catcher.check_room(subscription, variables) or self._turns.has_missed_deadline(subscription):
+        if not self._catcher.check_room(subscription, variables) or has_missed_deadline(self._tokens, subscription):
             return []
         return self.receive(subscription, variables, message_key)
 
@@ -321,7 +322,7 @@ class MessageBroker:
         process_id = subscription.process_id
         if process_id in message.received_by or self._is_served(subscription, message.key):
             return []
-        if not can_wait and (subscription.owner.root.suspension or self._turns.has_missed_deadline(subscription)):
+        if not can_wait and (subscription.owner.root.suspension or has_missed_deadline(self._tokens, subscription)):
             return []
         if not self._catcher.check_room(subscription, message.variables):
             return []
@@ -406,7 +407,7 @@ class MessageBroker:
             receivers = self._correlate(message, subscription)
             if receivers is None or (receivers and subscription.is_once):
                 break
-        self._turns.wake(subscription.key)
+        self._turns.wakeups.wake(subscription.key)
 
     def continue_backlog(self, key: int) -> None:
         """Give a subscription the next portion of its backlog."""
@@ -422,9 +423,18 @@ class MessageBroker:
         elif isinstance(state.find_wait(key), MessageSubscription):
             self.backlogs.unfinished[key] = None
         else:
-            self.backlogs.end(key)
-            if partition_of_key(key) != state.partition:
-                self._turns.progress.tell_served(key)
+            self._end_backlog(key)
+
+    def end_empty_backlogs(self) -> None:
+        """End the backlogs whose messages were deleted. With full memory, no due item would do that."""
+        if self._tokens.budgets.memory_limits.max_growth is not None:
+            for key in self.backlogs.list_empty():
+                self._end_backlog(key)
+
+    def _end_backlog(self, key: int) -> None:
+        self.backlogs.end(key)
+        if partition_of_key(key) != self._state.partition:
+            self._turns.progress.tell_served(key)
 
     def continue_portion(self, portion: Portion) -> bool:
         """Give a subscription of this partition the next message of its portion. Return whether one could go on."""

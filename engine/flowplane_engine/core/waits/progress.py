@@ -1,7 +1,8 @@
 """Finds out whether another partition has delivered all that was published there up to a time.
 
 Requests keep their order, so the answer to a question follows every earlier message and signal. No two clocks are
-compared for that. Only the leader's memory has the answers, and a new leader asks again.
+compared for that. Only the leader's memory has the answers, and a new leader asks again. The reported backlogs are in
+the log, because that partition may be down by then.
 """
 
 from __future__ import annotations
@@ -11,8 +12,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.events import RemoteBacklogEnded, RemoteBacklogNoted
 from flowplane_engine.core.records.requests import AskProgress, Loan, TellBacklog, TellProgress, TellServed
-from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -30,8 +33,7 @@ class Peer:
     Attributes:
         delivered_until: all that it had acknowledged at this time has arrived.
         served_key: it has got the subscriptions up to this key, and has sent them its buffered messages.
-        backlogs: the subscriptions for which it has further buffered messages.
-        has_answered: `backlogs` is complete, and its reports keep it so.
+        has_answered: `State.remote_backlogs` has all of its backlogs, and its reports keep that so.
         reported_key: the highest key in a `TellBacklog` or `TellServed`. Each subscription that takes every message
             gets one of these when it arrives there.
         lent: as in its last `TellProgress`.
@@ -43,7 +45,6 @@ class Peer:
 
     delivered_until: int = 0
     served_key: int = 0
-    backlogs: set[int] = field(default_factory=set)
     has_answered: bool = False
     reported_key: int = 0
     lent: dict[int, Loan] = field(default_factory=dict)
@@ -54,7 +55,7 @@ class Peer:
     subscribed_key: int = 0
 
     def has_reported(self, key: int) -> bool:
-        """Return whether `backlogs` tells if a subscription that takes every message lacks buffered ones."""
+        """Return whether it is known if a subscription that takes every message lacks buffered ones."""
         return key <= self.served_key or (self.has_answered and key <= self.reported_key)
 
 
@@ -108,12 +109,39 @@ class Progress:
         peer = self.peers[sender]
         peer.silent_since = 0
         peer.served_key = max(peer.served_key, answer.question.last_key)
-        peer.backlogs = set(answer.backlogs)
+        self._replace_backlogs(sender, answer.backlogs)
         peer.has_answered = True
         peer.lent = answer.lent
         peer.returned = {topic: number for topic, number in peer.returned.items() if number > peer.asked_number}
         if answer.question.asked_at <= self._state.now:
             peer.delivered_until = answer.question.asked_at
+
+    def _replace_backlogs(self, sender: int, keys: list[int]) -> None:
+        known = {key for key, backlog in self._state.remote_backlogs.items() if backlog.partition == sender}
+        for key in sorted(known.difference(keys)):
+            self._tokens.emit(RemoteBacklogEnded(key))
+        for key in keys:
+            self._note_backlog(RemoteBacklogNoted(key, sender))
+
+    def _note_backlog(self, backlog: RemoteBacklogNoted) -> None:
+        if self._state.remote_backlogs.get(backlog.key) != backlog:
+            # The sender uses this format, so all nodes read it.
+            require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+            self._tokens.emit(backlog)
+
+    def check_backlog(self, backlog: RemoteBacklogNoted) -> bool:
+        """Return whether an awaited backlog is stalled, and record that, so that it shows as a problem."""
+        if self.is_unreachable(backlog.partition):
+            self._note_backlog(RemoteBacklogNoted(backlog.key, backlog.partition, is_stalled=True))
+        return self._state.remote_backlogs[backlog.key].is_stalled
+
+    def give_up_backlog(self, key: int) -> None:
+        """Forget a stalled backlog until its partition reports it again. Raises `CommandRejected`."""
+        backlog = self._state.remote_backlogs.get(key)
+        if backlog is None or not backlog.is_stalled:
+            reason = f"No subscription with the key {key} waits for a backlog on a partition that does not answer."
+            raise CommandRejected(RejectionCode.NOT_FOUND, reason)
+        self._tokens.emit(RemoteBacklogEnded(key))
 
     def note_return(self, home: int, topic: int) -> None:
         """Note that a message has just been returned, and may be sent here again."""
@@ -141,9 +169,9 @@ class Progress:
         peer = self.peers[sender]
         peer.reported_key = max(peer.reported_key, report.key)
         if isinstance(report, TellBacklog):
-            peer.backlogs.add(report.key)
-        else:
-            peer.backlogs.discard(report.key)
+            self._note_backlog(RemoteBacklogNoted(report.key, sender))
+        elif report.key in self._state.remote_backlogs:
+            self._tokens.emit(RemoteBacklogEnded(report.key))
 
     def take_served_key(self, sender: int, key: int) -> None:
         """Note the `served_key` of a delivery."""

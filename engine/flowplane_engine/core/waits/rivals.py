@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeGuard
 
 from flowplane_engine.core.flow.race_facts import find_race_facts
 from flowplane_engine.core.tables.instances import FEW_CHILDREN, MessageSubscription, SignalSubscription, Timer
@@ -97,7 +97,7 @@ def shares_key(wait: Rival, other: Rival) -> bool:
     return wait.correlation_key == other.correlation_key and wait.name != other.name
 
 
-def takes_every_message(wait: Rival) -> bool:
+def takes_every_message(wait: Rival) -> TypeGuard[MessageSubscription]:
     """Return whether a wait is a non-interrupting message event, which can have a backlog."""
     return type(wait) is MessageSubscription and not wait.is_once
 

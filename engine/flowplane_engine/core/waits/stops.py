@@ -11,7 +11,7 @@ from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.holds import MAX_SUSPENSION_BYTES, measure_arrival
 from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep
-from flowplane_engine.core.waits.unheard import RETRY
+from flowplane_engine.core.waits.wakeups import RETRY
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:

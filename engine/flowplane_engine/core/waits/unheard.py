@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.waits.lending import find_topic, may_reach
-from flowplane_engine.core.waits.rivals import shares_key
+from flowplane_engine.core.waits.rivals import shares_key, takes_every_message
+from flowplane_engine.core.waits.wakeups import RETRY
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -16,9 +17,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.waits.lending import Lending
     from flowplane_engine.core.waits.progress import Progress
     from flowplane_engine.core.waits.rivals import Receiver, Rival
-
-# A hold waits for a rival's key, for a partition's number, or for this, which stands for the next retry.
-RETRY: Final = 0
 
 
 class Unheard:
@@ -56,7 +54,7 @@ class Unheard:
                         blockers = [rival.key, partition]
                     elif not progress.is_unreachable(partition):
                         blockers = [partition, RETRY]
-                elif is_patient and rival.key in peer.backlogs and rival.key not in state.holds:
+                elif is_patient and rival.key in state.remote_backlogs and rival.key not in state.holds:
                     # The next retry asks again. Asking at once would spin while the backlog stands still.
                     blockers = [rival.key, partition]
             signals = (it.signal for it in state.signals)
@@ -74,17 +72,15 @@ class Unheard:
         """
         state = self._state
         tokens = self._tokens
-        if not isinstance(rival, MessageSubscription) or rival.is_once or rival.key in state.holds:
+        if not takes_every_message(rival) or rival.key in state.holds:
             return []
         home = state.find_remote_home(rival.correlation_key)
         is_unsent = tokens.new_subscriptions and rival.key >= tokens.new_subscriptions[0].key
-        # With full memory, instances must be able to end.
-        if not home or is_unsent or tokens.budgets.memory_limits.max_growth is not None:
+        if not home or is_unsent:
             return []
-        peer = self._progress.peers[home]
-        if rival.key in peer.backlogs:
-            return [rival.key, home]
-        if peer.has_reported(rival.key):
+        if (backlog := state.remote_backlogs.get(rival.key)) is not None:
+            return [rival.key, home] if self._progress.check_backlog(backlog) else [rival.key, home, RETRY]
+        if self._progress.peers[home].has_reported(rival.key):
             return []
         self._progress.wanted.add(home)
         if self._progress.is_unreachable(home):

@@ -89,6 +89,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "FailAnyJob": jobs.fail_any,
         "FireTimer": events.fire_timer,
         "ReleaseTimer": events.release_timer,
+        "ReleaseBacklog": events.release_backlog,
         "MoveTimers": events.move_timers,
         "EndBackoffs": instances.end_backoffs,
         "ChangeSuspension": instances.change_suspension,

@@ -489,6 +489,7 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "FailAnyJob": (ManualFailure, Done),
     "FireTimer": (TimerFiring, Done),
     "ReleaseTimer": (Lookup, Done),
+    "ReleaseBacklog": (Lookup, Done),
     "MoveTimers": (TimerChange, Done),
     "EndBackoffs": (BackoffEnd, Done),
     "ChangeSuspension": (SuspensionChange, Changed),

@@ -31,6 +31,7 @@ _KEY_FIELDS: Final = {
     "RunCamunda7": "key",
     "FireTimer": "key",
     "ReleaseTimer": "key",
+    "ReleaseBacklog": "key",
     "MoveTimers": "key",
     "EndBackoffs": "key",
     "ChangeSuspension": "key",

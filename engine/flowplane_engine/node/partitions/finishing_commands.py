@@ -30,6 +30,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.move_timers,
         Engine.pause_process,
         Engine.release_timer,
+        Engine.release_backlog,
         Engine.resolve_incident,
         Engine.resume_instance,
         Engine.set_job_limit,

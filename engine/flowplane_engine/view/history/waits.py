@@ -71,8 +71,10 @@ class Waits:
             e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
             e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
             e.TimerHeld: self._hold_timer,
-            e.HoldReleased: lambda event: self._set_timer_state(event.key, None),
-            e.HoldEnded: lambda event: self._set_timer_state(event.key, None),
+            e.HoldReleased: lambda event: self._set_state(event.key, None),
+            e.HoldEnded: lambda event: self._set_state(event.key, None),
+            e.RemoteBacklogNoted: lambda event: self._set_state(event.key, "held" if event.is_stalled else None),
+            e.RemoteBacklogEnded: lambda event: self._set_state(event.key, None),
             e.MessageSubscribed: self._subscribe_to_message,
             e.SignalSubscribed: lambda event: self._subscribe("signal", event, event.name),
             e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
@@ -219,12 +221,15 @@ class Waits:
 
     def _hold_timer(self, event: e.TimerHeld) -> None:
         # A timer that gives late work its time is no problem, and shows when that time ends.
-        self._set_timer_state(event.key, None if event.until else "held")
+        self._set_state(event.key, None if event.until else "held")
         if event.until:
             self._set_due(event.key, event.until)
 
-    def _set_timer_state(self, key: int, state: str | None) -> None:
-        self._execute("UPDATE waits SET state = ? WHERE key = ?", (state, key))
+    def _set_state(self, key: int, state: str | None) -> None:
+        if (row := self._buffer.waits.get(key)) is not None:
+            row.state = state
+        else:
+            self._execute("UPDATE waits SET state = ? WHERE key = ?", (state, key))
 
     def _shift_times(self, event: e.ClockSetBack) -> None:
         values = event.milliseconds, *self._keys

@@ -222,6 +222,11 @@ def release_timer(key: int) -> Command:
     return _call_partition("ReleaseTimer", key)
 
 
+def release_backlog(key: int) -> Command:
+    """Let nothing wait for a subscription's backlog on a partition that does not answer."""
+    return _call_partition("ReleaseBacklog", key)
+
+
 # Jobs and user tasks
 
 

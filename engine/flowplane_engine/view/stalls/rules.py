@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import MINUTE, describe_duration
-from flowplane_engine.view.stalls.held_timers import find_held_timers, list_timer_places
+from flowplane_engine.view.stalls.held_waits import find_held_backlogs, find_held_timers, list_places
 from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
 
 def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
     """Yield a stall for each element whose timers should have fired. Those of a start event hold no instance."""
-    for place, tokens in list_timer_places(database, _IS_OVERDUE, now - _OVERDUE_MS):
+    for place, tokens in list_places(database, _IS_OVERDUE, now - _OVERDUE_MS):
         count, since = tokens.summarize(database)
         explanation = (
             f"The engine has not fired {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago."
@@ -64,4 +64,4 @@ def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
 
 
 # A long wait that one of these explains is not reported again.
-RULES: Final = (find_overdue_timers, find_held_timers, find_deadlocks)
+RULES: Final = (find_overdue_timers, find_held_timers, find_held_backlogs, find_deadlocks)

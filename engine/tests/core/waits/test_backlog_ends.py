@@ -1,6 +1,7 @@
 """What ends a non-interrupting event's wait does not cut off its earlier messages, on whichever partition they are."""
 
 import pytest
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.core.waits import backlogs
@@ -200,17 +201,128 @@ def test_a_bpmn_error_gives_up_on_a_partition_that_has_reported_nothing_for_five
     assert "ended" in cluster.path
 
 
-def test_a_result_waits_for_a_known_backlog_throughout_an_outage():
-    cluster = start_behind_backlog(MODELS["a boundary event"], 3, AWAY)
+def lose_home_within_backlog(file):
+    cluster = start_behind_backlog(file, 3, AWAY)
     deliver_first_portion(cluster, AWAY)
     cluster.down = {HOME}
+    return cluster
+
+
+def find_subscription(cluster):
+    ((key,),) = cluster.leaders[AWAY].state.message_subscriptions.values()
+    return key
+
+
+@pytest.mark.parametrize("new_leader", ["none", "before the result", "after the result"])
+def test_a_result_waits_for_a_known_backlog_throughout_an_outage(new_leader):
+    cluster = lose_home_within_backlog(MODELS["a boundary event"])
+    if new_leader == "before the result":
+        cluster.crash(AWAY)
     cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    if new_leader == "after the result":
+        cluster.crash(AWAY)
     cluster.run(600)
 
     cluster.crash(HOME)
     cluster.recover()
 
     assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+    assert cluster.leaders[AWAY].state.remote_backlogs == {}
+
+
+def test_a_release_lets_a_result_go_on_without_the_rest_of_the_backlog():
+    cluster = lose_home_within_backlog(MODELS["a boundary event"])
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(6)
+
+    cluster.do(AWAY, "release_backlog", find_subscription(cluster))
+    cluster.run()
+
+    assert cluster.path.count("handled") == 6
+    assert cluster.path[-1] == "process"
+
+
+def test_a_release_lets_a_signal_go_on_too():
+    cluster = lose_home_within_backlog(model(WORK, ON_BOUNDARY, [b.boundary("ending", "work", GO), b.end("ended")]))
+    cluster.now += 10
+    cluster.do(AWAY, "broadcast_signal", "go")
+    cluster.run(6)
+
+    cluster.do(AWAY, "release_backlog", find_subscription(cluster))
+    cluster.run()
+
+    assert "ended" in cluster.path
+
+
+def test_a_release_lets_a_worker_throw_its_bpmn_error():
+    cluster = lose_home_within_backlog(FAILING)
+    for _ in range(2):
+        with pytest.raises(CommandRejected, match="Try again later"):
+            cluster.do(AWAY, "throw_error", find_work(cluster, AWAY), "declined")
+        cluster.run(5)
+
+    cluster.do(AWAY, "release_backlog", find_subscription(cluster))
+    cluster.do(AWAY, "throw_error", find_work(cluster, AWAY), "declined")
+
+    assert "ended" in cluster.path
+
+
+def test_a_backlog_whose_partition_answers_again_cannot_be_released():
+    cluster = lose_home_within_backlog(MODELS["a boundary event"])
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(6)
+    cluster.carry(AWAY, HOME)
+    cluster.carry(HOME, AWAY)
+
+    with pytest.raises(CommandRejected) as refusal:
+        cluster.do(AWAY, "release_backlog", find_subscription(cluster))
+
+    assert refusal.value.code is RejectionCode.NOT_FOUND
+
+
+def test_the_backlog_of_a_cancelled_instance_is_forgotten():
+    cluster = lose_home_within_backlog(MODELS["a boundary event"])
+    state = cluster.leaders[AWAY].state
+
+    cluster.do(AWAY, "cancel_instance", state.waits[find_subscription(cluster)].owner.root.key)
+    cluster.recover()
+
+    assert state.remote_backlogs == {}
+
+
+def complete_with_full_memory(partitions, partition):
+    cluster = start_behind_backlog(MODELS["a boundary event"], partitions, partition)
+    deliver_first_portion(cluster, partition)
+    cluster.memory = MemoryLimits(max_growth=1000)
+    for leader in cluster.leaders.values():
+        leader.take_over(cluster.memory)
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    for _ in range(10):
+        cluster.now += 1000
+        cluster.do(partition, "process_due")
+    return cluster
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_result_waits_while_full_memory_stops_the_backlog(partitions, partition):
+    cluster = complete_with_full_memory(partitions, partition)
+
+    cluster.memory.max_growth = None
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_deleting_the_messages_ends_that_wait(partitions, partition):
+    cluster = complete_with_full_memory(partitions, partition)
+
+    cluster.do(HOME, "delete_messages", list(cluster.leaders[HOME].state.messages))
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 6
     assert cluster.path[-1] == "process"
 
 

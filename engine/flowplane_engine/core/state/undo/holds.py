@@ -83,6 +83,10 @@ def _plan_sharing(state: State, event: e.SharingChanged) -> Undo:
     return call, topics.add if event.topic in topics else topics.discard, event.topic
 
 
+def _plan_remote_backlog(state: State, event: e.RemoteBacklogNoted | e.RemoteBacklogEnded) -> Undo:
+    return restore_entry, state.remote_backlogs, event.key, state.remote_backlogs.get(event.key)
+
+
 def _plan_suspension(state: State, event: e.InstanceSuspended | e.InstanceResumed) -> Undo:
     root = state.instances[event.key]
     holds = {key: state.holds.get(key) for key in event.hold_keys}
@@ -135,4 +139,6 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.LoansQueried: _plan_question,
     e.LoansSettled: lambda state, event: (restore_entry, state.loans, event.partition, state.loans[event.partition]),
     e.SharingChanged: _plan_sharing,
+    e.RemoteBacklogNoted: _plan_remote_backlog,
+    e.RemoteBacklogEnded: _plan_remote_backlog,
 }

@@ -108,6 +108,11 @@ class EventCalls:
         await self._partition.submit(self._partition.engine.release_timer, request.key)
         return Done()
 
+    async def release_backlog(self, request: Lookup) -> Done:
+        """Let nothing wait for a subscription's backlog on a partition that does not answer."""
+        await self._partition.submit(self._partition.engine.release_backlog, request.key)
+        return Done()
+
     async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:
         """Start the processes whose conditional start events hold for these variables."""
         engine = self._partition.engine

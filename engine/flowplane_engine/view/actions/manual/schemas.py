@@ -170,22 +170,22 @@ class WaitingSteps(TypedDict):
     has_more: bool
 
 
-class TimerRelease(Input, kw_only=True):
-    """The timers to release, among those that show as waiting for another partition."""
+class WaitRelease(Input, kw_only=True):
+    """The timers or backlogs to release, among those that show as waiting for another partition."""
 
     process_id: _Name
     element_id: Annotated[
-        str, msgspec.Meta(max_length=1000), about("Only the timers of the problem at this element.", blank=True)
+        str, msgspec.Meta(max_length=1000), about("Only those of the problem at this element.", blank=True)
     ] = ""
-    dry_run: Annotated[bool, about("If true, only count the timers.", in_query=True)] = False
+    dry_run: Annotated[bool, about("If true, only count them.", in_query=True)] = False
 
 
-class ReleasedTimers(TypedDict):
+class ReleasedWaits(TypedDict):
     """What a release has done."""
 
     count: int
-    remaining_count: Annotated[int, about("The timers that still wait. Repeat the request to release them.")]
-    silent_cells: Annotated[list[int], about("The cells that have not answered. The counts lack their timers.")]
+    remaining_count: Annotated[int, about("How many still wait. Repeat the request to release them.")]
+    silent_cells: Annotated[list[int], about("The cells that have not answered. The counts leave them out.")]
 
 
 class SampleShop(TypedDict):
