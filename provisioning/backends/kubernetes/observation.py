@@ -47,6 +47,7 @@ from provisioning.domain.sleep import ObservedSleep
 from provisioning.domain.spec import (
     DesiredCluster,
     Endpoint,
+    Lifecycle,
     NodeExit,
     ObservedCluster,
     ObservedNode,
@@ -236,14 +237,26 @@ class Observation:
 
     @property
     def _coming_nodes(self) -> set[int]:
-        """The nodes whose pod Kubernetes is about to create as desired, next to other pods.
+        """The nodes whose pod Kubernetes is about to create as desired, next to other pods or despite a suspension.
 
         They count as running. A start would change nothing, and three of them would fail a rollout.
         """
+        if self._desired.lifecycle is Lifecycle.SUSPENDED:
+            # A pod that is late or was refused would otherwise start in a cluster that is reported as suspended.
+            return {*self._workload.requested_nodes, *self._withdrawn_nodes} - self._pods.keys()
         if not self._workload.staying_pods:
             return set()
         missing = set(self._expected_nodes) - self._pods.keys()
         return {node_id for node_id in missing if self._template_of(node_id).is_current(self._desired)}
+
+    @property
+    def _withdrawn_nodes(self) -> set[int]:
+        """The nodes of a suspended cluster whose pod the controller may still create, because it lags behind a stop."""
+        if self._desired.lifecycle is not Lifecycle.SUSPENDED:
+            return set()
+        size = self._desired.size
+        cells = {node_id: self._workload.of_cell(cell_of(size, node_id)) for node_id in self._desired.node_ids}
+        return {node_id for node_id, cell in cells.items() if cell.is_change_unseen and not cell.requested_nodes}
 
     def _template_of(self, node_id: int) -> Pod:
         """Return the template of a node's cell, or of the first cell if its own has no StatefulSet."""
@@ -295,7 +308,7 @@ class Observation:
         node = replace(node, is_single=started.is_single, cells=started.cells, lacks_disk=node_id in self._small_claims)
         node = replace(node, disk_mib=self._disk_mib(node_id))
         if pod is None:
-            return replace(node, running=node_id in self._coming_nodes)
+            return replace(node, running=node_id in self._coming_nodes, stopping=node_id in self._withdrawn_nodes)
         node = self._state(node_id).report.add_to(node)
         return replace(
             node,

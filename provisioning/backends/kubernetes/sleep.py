@@ -51,7 +51,7 @@ def find_phase(desired: DesiredCluster, workload: Workload, now: datetime) -> Sl
     if not workload.replicas:
         return phase if now.timestamp() < workload.wake_at + MAX_WAKE_SECONDS else None
     if pod is None:
-        return phase if _is_pod_coming(workload.stateful_set or {}) else None
+        return phase if _is_pod_coming(workload) else None
     age = now - parse_time(str(meta(pod.raw)["creationTimestamp"]))
     is_starting = age.total_seconds() < MAX_WAKE_SECONDS and not pod.last_termination
     return phase if pod.is_stopping or is_starting else None
@@ -67,10 +67,10 @@ def lacks_room_to_wake(desired: DesiredCluster, workload: Workload, warnings: It
     return pod.lacks_room and pod.digest == desired.digest and pod.has_data(desired.data)
 
 
-def _is_pod_coming(stateful_set: Object) -> bool:
+def _is_pod_coming(workload: Workload) -> bool:
     """Return whether the controller has yet to see that the pod is missing. Otherwise its creation was refused."""
-    status = stateful_set.get("status") or {}
-    return bool(status.get("replicas") or status.get("observedGeneration") != meta(stateful_set).get("generation"))
+    status = (workload.stateful_set or {}).get("status") or {}
+    return bool(status.get("replicas")) or workload.is_change_unseen
 
 
 def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: Node, *, with_webhooks: bool) -> bool:
@@ -99,7 +99,7 @@ def wake(api: Api, fenced: FencedNamespace, workload: Workload) -> None:
         return
     if not workload.replicas:
         apply.patch_stateful_set(api, fenced, workload, {}, replicas=1)
-    elif not workload.pods and not _is_pod_coming(workload.stateful_set or {}):
+    elif not workload.pods and not _is_pod_coming(workload):
         # The controller's own pauses grow to a quarter of an hour, but it acts on any change at once.
         apply.patch_stateful_set(api, fenced, workload, {WAKE_RETRIED: f"{api.now:%Y-%m-%dT%H:%MZ}"}, replicas=1)
 

@@ -147,6 +147,12 @@ class Workload:
         return not any(cell.replicas if cell.stateful_set is not None else cell.staying_pods for cell in self.cells)
 
     @property
+    def is_change_unseen(self) -> bool:
+        """Whether the controller may still act on an earlier version of the first StatefulSet."""
+        stateful_set = self.stateful_set or {}
+        return (stateful_set.get("status") or {}).get("observedGeneration") != meta(stateful_set).get("generation")
+
+    @property
     def node_claims(self) -> Mapping[int, Object]:
         """The claims of this engine's nodes, by node id."""
         return {node_id: claim for claim in self.claims if (node_id := node_of(claim, CLAIM_PREFIX)) is not None}

@@ -14,7 +14,9 @@ from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
 from provisioning.backends.kubernetes.waker.metrics import find_peak_mib
 from provisioning.backends.kubernetes.waker.waking import count_placeholders
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import DesiredCluster, Lifecycle
+from provisioning.planner import StopEngine, Wait, next_action
 from tests.provisioning.backends import kubernetes_objects as single
 from tests.provisioning.backends.kubernetes_harness import FIRST, SMALL
 
@@ -55,6 +57,21 @@ def test_only_a_timely_wake_counts_as_sleep(name):
 @pytest.mark.parametrize("name", CASES)
 def test_a_suspension_sees_whatever_can_still_wake(name):
     assert find_phase(replace(RUNNING, lifecycle=Lifecycle.SUSPENDED), CASES[name][0], NOW) is not None
+
+
+@pytest.mark.parametrize(
+    ("replicas", "seen_generation", "action"),
+    [(1, 2, StopEngine((0,), StepKind.STOP_ENGINE)), (0, 1, Wait(StepKind.STOP_ENGINE)), (0, 2, None)],
+    ids=["its pod was refused", "the controller has not seen the stop", "stopped"],
+)
+def test_a_suspension_without_a_pod_ends_only_when_none_can_come(replicas, seen_generation, action):
+    suspended = replace(single.DESIRED, lifecycle=Lifecycle.SUSPENDED)
+    found = workload(replicas, wake_at="", seen_generation=seen_generation)
+    objects = ObservedObjects(single.namespace(), found, now=single.NOW)
+
+    observed = Observation(suspended, objects, single.SETTINGS).report()
+
+    assert next_action(suspended, observed) == action
 
 
 @pytest.mark.parametrize(("replicas", "text", "wake_at"), [(0, "2000", 2000), (1, "2000", None), (0, "soon", None)])
