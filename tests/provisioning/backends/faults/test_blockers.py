@@ -27,6 +27,7 @@ from provisioning.errors import Fenced
 from provisioning.models import Cluster
 from tests.kubernetes import eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
+from tests.provisioning.backends.contract_harnesses import suspend
 from tests.provisioning.backends.faults.customers import SLUG, Customers, desired_of, reconciliations, register_backend
 from tests.provisioning.backends.faults.proxy import ProxiedRequest, ProxyHandler, forward
 from tests.provisioning.backends.faults.region import ProxiedRegion
@@ -378,6 +379,20 @@ def test_exceeded_quota_is_reported_and_the_cluster_recovers_when_it_is_lifted(r
     finally:
         namespace.kubectl("delete", "quota", "owners")
     region.await_converged(desired)
+    region.remove(desired)
+
+
+@pytest.mark.chaos
+def test_a_suspension_withdraws_a_pod_that_a_quota_has_refused(region: ProxiedRegion) -> None:
+    desired = region.healthy()
+    namespace = region.namespace(desired)
+    namespace.kubectl("create", "quota", "owners", "--hard=pods=0")
+    namespace.delete_pod("engine-0")
+    await_observed(region.backend, desired, lambda observed: "quota does not allow" in observed.waits_for)
+
+    suspend(region.harness, desired)
+
+    assert namespace.get("statefulset/engine")["spec"]["replicas"] == 0
     region.remove(desired)
 
 
