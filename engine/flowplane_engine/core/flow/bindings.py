@@ -347,24 +347,26 @@ def find_imported_key(state: State, process: Process) -> int:
     return latest.imported_key if latest else 0
 
 
-def _find_imported_form(state: State, imported_key: int, form_id: str, number: int) -> int:
+def _find_imported_form(state: State, process: Process, form_id: str, number: int) -> int:
     """Return the key of the version that an imported process and its later versions mean by a number, or 0."""
+    imported_key = find_imported_key(state, process)
     versions = list_form_versions(state, form_id)
     imported = [it for it in versions if 0 < it.source_version == number]
     # A later import may come from another source, so it only adds the numbers that the process has lacked.
     if earlier := [it for it in imported if it.imported_after < imported_key]:
         return earlier[-1].key
-    if imported:
-        return imported[0].key
-    return next((it.key for it in versions if it.version == number and not it.source_version), 0)
+    own = [it for it in versions if it.version == number and not it.source_version]
+    # A version that was deployed here may have been written for the cluster's own form.
+    candidates = imported + own if process.former_id else own + imported
+    return candidates[0].key if candidates else 0
 
 
 def _find_key(state: State, process: Process, kind: ResourceKind, target: str, choice: _Choice) -> int:
     keys = state.catalogue.list_keys(kind, target)
     if choice is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
-    if isinstance(choice, int) and kind is ResourceKind.FORM and (imported_key := find_imported_key(state, process)):
-        return _find_imported_form(state, imported_key, target, choice)
+    if isinstance(choice, int) and kind is ResourceKind.FORM and find_imported_key(state, process):
+        return _find_imported_form(state, process, target, choice)
     if isinstance(choice, int):
         return keys.get(choice, 0)
     if not choice:

@@ -363,6 +363,19 @@ def test_an_earlier_imports_process_finds_the_versions_that_a_later_one_brings(e
     assert show_form(engines.ours) == "b"
 
 
+def test_a_later_import_leaves_a_version_alone_that_is_bound_to_the_clusters_own_form(engines):
+    engines.theirs.deploy_files(form("a") | {"a.bpmn": line(fill("1"))})
+    engines.move("--form-versions", "check=1")
+    engines.run("finish")
+    engines.ours.deploy_files(form("edited") | {"a.bpmn": line(fill("2"))})
+    engines.theirs.deploy_files(form("b") | {"a.bpmn": line(fill("2"), process_id="other")})
+
+    engines.move("--process", "other", "--form-versions", "check=1-2")
+
+    assert show_form(engines.ours) == "edited"
+    assert show_form(engines.ours, "other") == "b"
+
+
 def test_a_number_never_selects_another_version_of_the_source(with_gap):
     with_gap.theirs.deploy(line(fill("2")))
     with_gap.ours.deploy_files(form("x"))
