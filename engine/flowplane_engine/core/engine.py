@@ -388,6 +388,7 @@ class Engine:
                 adopt_variables(self._tokens, request)
             case requests.AskProgress():
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                self._messages.end_empty_backlogs()
                 self._catcher.turns.progress.answer(sender, request, self._catcher.turns.lending.list_lent(sender))
             case requests.TellProgress():
                 self._catcher.turns.take_answer(sender, request)
@@ -1013,8 +1014,6 @@ class Engine:
                 count += 1
         self._deferred.drop(taken)
         self._catcher.turns.lending.recall(taken)
-        if not keys:
-            self._messages.end_empty_backlogs()
         if self.state.holds:
             self._catcher.turns.drop_messages(taken)
             self._execution.run()

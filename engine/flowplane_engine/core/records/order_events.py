@@ -170,7 +170,8 @@ class RemoteBacklogNoted(Event, tag=181):
     """Another partition has further buffered messages for a subscription.
 
     Attributes:
-        is_stalled: something waits for these messages, but that partition does not answer.
+        is_stalled: something waits for these messages, but that partition does not answer. This is also noted for a
+            subscription whose held message must follow those that the partition may have for a rival.
     """
 
     key: int

@@ -116,7 +116,7 @@ class Ends:
         times = {rival: find_next_time(self._tokens, rival) for rival in list_rivals_of_end(step.owner)}
         earlier = [rival for rival, time in times.items() if 0 < time < hold.due]
         if not earlier:
-            blockers = [] if hold.is_released else next(filter(None, map(self._unheard.find_buffered, times)), [])
+            blockers = [] if hold.is_released else [it for rival in times for it in self._unheard.find_buffered(rival)]
             wakeups.block(step.key, blockers)
             return not blockers
         wakeups.ready.update((rival.key, None) for rival in earlier if is_last_reminder(rival))

@@ -426,7 +426,7 @@ class MessageBroker:
             self._end_backlog(key)
 
     def end_empty_backlogs(self) -> None:
-        """End the backlogs whose messages were deleted. With full memory, no due item would do that."""
+        """With full memory, no due item ends the backlogs whose messages are gone, but results may wait for them."""
         if self._tokens.budgets.memory_limits.max_growth is not None:
             for key in self.backlogs.list_empty():
                 self._end_backlog(key)

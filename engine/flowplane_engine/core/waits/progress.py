@@ -129,11 +129,12 @@ class Progress:
             require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._tokens.emit(backlog)
 
-    def check_backlog(self, backlog: RemoteBacklogNoted) -> bool:
-        """Return whether an awaited backlog is stalled, and record that, so that it shows as a problem."""
-        if self.is_unreachable(backlog.partition):
-            self._note_backlog(RemoteBacklogNoted(backlog.key, backlog.partition, is_stalled=True))
-        return self._state.remote_backlogs[backlog.key].is_stalled
+    def note_stall(self, key: int, partition: int) -> bool:
+        """Record if an awaited backlog is stalled, so that it shows as a problem. Return whether it is."""
+        if not self.is_unreachable(partition):
+            return False
+        self._note_backlog(RemoteBacklogNoted(key, partition, is_stalled=True))
+        return True
 
     def give_up_backlog(self, key: int) -> None:
         """Forget a stalled backlog until its partition reports it again. Raises `CommandRejected`."""

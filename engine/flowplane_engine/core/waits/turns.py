@@ -343,6 +343,8 @@ class Turns:
         """Let nothing wait for a backlog on a partition that does not answer. Raises `CommandRejected`."""
         self.progress.give_up_backlog(key)
         self.wakeups.make_ready(key)
+        if key in self._state.holds:
+            self.wakeups.release(key)
 
     def find_next(self) -> int | None:
         """Return when a hold must be checked again."""

@@ -51,12 +51,12 @@ class Unheard:
                 if is_unserved or (not is_same_key and peer.delivered_until < published_until):
                     progress.wanted.add(partition)
                     if is_patient:
-                        blockers = [rival.key, partition]
+                        blockers = self._await_backlog(wait, rival, partition)
                     elif not progress.is_unreachable(partition):
                         blockers = [partition, RETRY]
                 elif is_patient and rival.key in state.remote_backlogs and rival.key not in state.holds:
                     # The next retry asks again. Asking at once would spin while the backlog stands still.
-                    blockers = [rival.key, partition]
+                    blockers = self._await_backlog(wait, rival, partition)
             signals = (it.signal for it in state.signals)
             if is_timer and any(it.name == rival.name and it.sent_at < published_until for it in signals):
                 blockers = [rival.key, RETRY]
@@ -78,14 +78,20 @@ class Unheard:
         is_unsent = tokens.new_subscriptions and rival.key >= tokens.new_subscriptions[0].key
         if not home or is_unsent:
             return []
-        if (backlog := state.remote_backlogs.get(rival.key)) is not None:
-            return [rival.key, home] if self._progress.check_backlog(backlog) else [rival.key, home, RETRY]
+        if rival.key in state.remote_backlogs:
+            return self._await_backlog(rival, rival, home)
         if self._progress.peers[home].has_reported(rival.key):
             return []
         self._progress.wanted.add(home)
         if self._progress.is_unreachable(home):
             return []
         return [rival.key, home, RETRY]
+
+    def _await_backlog(self, wait: Rival, rival: Rival, partition: int) -> list[int]:
+        """Return the blockers of a wait without a limit. A held timer shows as a problem of its own."""
+        if isinstance(wait, Timer) or self._progress.note_stall(wait.key, partition):
+            return [rival.key, partition]
+        return [rival.key, partition, RETRY]
 
     def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
         """Return what to wait for if another instance has an earlier message, which it may still pass on."""

@@ -71,8 +71,8 @@ class Waits:
             e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
             e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
             e.TimerHeld: self._hold_timer,
-            e.HoldReleased: lambda event: self._set_state(event.key, None),
-            e.HoldEnded: lambda event: self._set_state(event.key, None),
+            e.HoldReleased: self._free_timer,
+            e.HoldEnded: self._free_timer,
             e.RemoteBacklogNoted: lambda event: self._set_state(event.key, "held" if event.is_stalled else None),
             e.RemoteBacklogEnded: lambda event: self._set_state(event.key, None),
             e.MessageSubscribed: self._subscribe_to_message,
@@ -224,6 +224,12 @@ class Waits:
         self._set_state(event.key, None if event.until else "held")
         if event.until:
             self._set_due(event.key, event.until)
+
+    def _free_timer(self, event: e.HoldReleased | e.HoldEnded) -> None:
+        if (row := self._buffer.waits.get(event.key)) is None:
+            self._execute("UPDATE waits SET state = NULL WHERE key = ? AND kind = 'timer'", (event.key,))
+        elif row.kind == "timer":
+            row.state = None
 
     def _set_state(self, key: int, state: str | None) -> None:
         if (row := self._buffer.waits.get(key)) is not None:

@@ -66,8 +66,8 @@ def find_held_backlogs(database: sqlite3.Connection, now: int) -> Iterator[Stall
     for place, tokens in list_places(database, IS_HELD_BACKLOG, now - NOTICED_AFTER_MS, "since"):
         count, since = tokens.summarize(database)
         explanation = (
-            f"A partition that does not answer has the rest of {count_of(count, 'backlog')} of buffered messages. "
-            "A job's result or an event that would end this element waits for those messages."
+            f"A partition that does not answer may have the rest of {count_of(count, 'backlog')} of buffered messages. "
+            "A job's result or an event that follows them at this element waits for those messages."
         )
         yield Stall(
             Reason.LONG_WAIT,

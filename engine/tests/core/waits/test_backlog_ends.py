@@ -1,5 +1,7 @@
 """What ends a non-interrupting event's wait does not cut off its earlier messages, on whichever partition they are."""
 
+from itertools import permutations
+
 import pytest
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -243,6 +245,44 @@ def test_a_release_lets_a_result_go_on_without_the_rest_of_the_backlog():
     assert cluster.path[-1] == "process"
 
 
+def release_stalled(cluster):
+    for backlog in list(cluster.leaders[AWAY].state.remote_backlogs.values()):
+        if backlog.is_stalled:
+            cluster.do(AWAY, "release_backlog", backlog.key)
+    cluster.run()
+
+
+def add_same_key_event(*, interrupting):
+    other = [b.boundary("other", "work", b.message("B", "=id"), interrupting=interrupting), b.end("noted")]
+    return model(WORK, ON_BOUNDARY, other)
+
+
+@pytest.mark.parametrize("interrupting", [True, False])
+def test_a_release_also_frees_the_messages_that_wait_for_another_name_of_their_key(interrupting):
+    cluster = lose_home_within_backlog(add_same_key_event(interrupting=interrupting))
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(7)
+
+    release_stalled(cluster)
+
+    assert cluster.path.count("handled") == 6
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize("interrupting", [True, False])
+def test_without_a_release_those_messages_go_on_after_the_outage(interrupting):
+    cluster = lose_home_within_backlog(add_same_key_event(interrupting=interrupting))
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(600)
+
+    cluster.recover()
+    cluster.run(3)
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+    assert cluster.leaders[AWAY].state.remote_backlogs == {}
+
+
 def test_a_release_lets_a_signal_go_on_too():
     cluster = lose_home_within_backlog(model(WORK, ON_BOUNDARY, [b.boundary("ending", "work", GO), b.end("ended")]))
     cluster.now += 10
@@ -298,10 +338,16 @@ def complete_with_full_memory(partitions, partition):
     for leader in cluster.leaders.values():
         leader.take_over(cluster.memory)
     cluster.do(partition, "complete_job", find_work(cluster, partition))
-    for _ in range(10):
-        cluster.now += 1000
-        cluster.do(partition, "process_due")
+    pass_seconds(cluster, 10)
     return cluster
+
+
+def pass_seconds(cluster, seconds):
+    """`run` would never return, because a backlog that waits for memory is always due."""
+    for _ in range(seconds):
+        cluster.wait(1)
+        for sender, receiver in permutations(cluster.ids, 2):
+            cluster.carry(sender, receiver)
 
 
 @pytest.mark.parametrize(("partitions", "partition"), PLACES)
@@ -320,7 +366,7 @@ def test_deleting_the_messages_ends_that_wait(partitions, partition):
     cluster = complete_with_full_memory(partitions, partition)
 
     cluster.do(HOME, "delete_messages", list(cluster.leaders[HOME].state.messages))
-    cluster.run(2)
+    pass_seconds(cluster, 6)
 
     assert cluster.path.count("handled") == 6
     assert cluster.path[-1] == "process"
