@@ -1,6 +1,7 @@
 """A binding to a number selects the same file as in a real Camunda 7.24.0, whatever the cluster has already."""
 
 import json
+from uuid import uuid4
 
 import pytest
 from tests.core.camunda7.build import chain, decisions, external, line, model, node, table, tag
@@ -16,8 +17,8 @@ def form(title, form_id="check"):
     return {"a.form": json.dumps({"id": form_id, "title": title})}
 
 
-def fill(number, kind="userTask"):
-    return node(kind, "fill", c_formRef="check", c_formRefBinding="version", c_formRefVersion=number)
+def fill(number, kind="userTask", form_id="check"):
+    return node(kind, "fill", c_formRef=form_id, c_formRefBinding="version", c_formRefVersion=number)
 
 
 def show_form(api, key="process"):
@@ -117,51 +118,72 @@ def test_a_binding_finds_its_form_although_the_cluster_has_used_the_number(with_
 
 
 @pytest.fixture
-def with_collision(with_gap):
-    """An imported process is bound to the source's version 3, which is c. The cluster's own version 3 is y."""
-    with_gap.theirs.deploy(line(fill("3")))
-    for own in "wxyz":
-        with_gap.ours.deploy_files(form(own))
-    with_gap.move("--form-versions", "check=1,3,4")
-    with_gap.run("finish")
-    return with_gap.ours
+def form_id():
+    """A cluster does not use the numbers of deleted versions again, so only a new form begins at 1."""
+    return f"form-{uuid4()}"
 
 
-def test_later_versions_of_an_imported_process_keep_the_sources_numbers(with_collision):
+@pytest.fixture
+def with_collision(engines, form_id):
+    """An imported process is bound to the source's version 2, which is b. The cluster's own version 2 is y."""
+    for api, titles in ((engines.ours, "xy"), (engines.theirs, "ab")):
+        for title in titles:
+            api.deploy_files(form(title, form_id))
+    engines.theirs.deploy(line(fill("2", form_id=form_id)))
+    engines.move("--form-versions", f"{form_id}=1-2")
+    engines.run("finish")
+    return engines.ours
+
+
+def test_later_versions_of_an_imported_process_keep_the_sources_numbers(with_collision, form_id):
     for last in ("wait", "edited"):
-        with_collision.deploy(line(fill("3"), node("userTask", last)))
+        with_collision.deploy(line(fill("2", form_id=form_id), node("userTask", last)))
 
-    assert show_form(with_collision) == "c"
+    assert show_form(with_collision) == "b"
 
 
-def test_they_keep_them_after_the_imported_version_is_deleted(with_collision):
+def test_they_keep_them_after_the_imported_version_is_deleted(with_collision, form_id):
     (imported,) = with_collision.get("process-definition", key="process")
-    with_collision.deploy(line(fill("3"), WAIT))
+    with_collision.deploy(line(fill("2", form_id=form_id), WAIT))
 
     result_of(with_collision.send("DELETE", f"deployment/{imported['deploymentId']}"))
 
-    assert show_form(with_collision) == "c"
+    assert show_form(with_collision) == "b"
 
 
-def test_their_tasks_name_the_sources_number(with_collision):
-    with_collision.deploy(line(fill("${'3'}"), WAIT))
+def test_their_tasks_name_the_sources_number(with_collision, form_id):
+    with_collision.deploy(line(fill("${'2'}", form_id=form_id), WAIT))
 
     (task,) = with_collision.get("task", processInstanceId=with_collision.start("process"))
 
-    assert task["camundaFormRef"]["version"] == 3
+    assert task["camundaFormRef"]["version"] == 2
 
 
-def test_they_find_a_later_form_by_the_clusters_number(with_collision):
-    # The cluster has four own versions and three imported ones.
-    with_collision.deploy_files(form("later") | {"a.bpmn": line(fill("8"))})
+def test_they_find_a_later_form_by_the_clusters_number(with_collision, form_id):
+    # The cluster has two own versions and two imported ones.
+    with_collision.deploy_files(form("later", form_id) | {"a.bpmn": line(fill("5", form_id=form_id))})
 
     assert show_form(with_collision) == "later"
 
 
-def test_another_process_uses_the_clusters_numbers(with_collision):
-    with_collision.deploy(line(fill("3"), process_id="other"))
+def test_another_process_uses_the_clusters_numbers(with_collision, form_id):
+    with_collision.deploy(line(fill("2", form_id=form_id), process_id="other"))
 
     assert show_form(with_collision, "other") == "y"
+
+
+def test_a_later_import_leaves_a_version_alone_that_is_bound_to_the_clusters_own_form(engines, form_id):
+    first, second = (fill(number, form_id=form_id) for number in "12")
+    engines.theirs.deploy_files(form("a", form_id) | {"a.bpmn": line(first)})
+    engines.move("--form-versions", f"{form_id}=1")
+    engines.run("finish")
+    engines.ours.deploy_files(form("edited", form_id) | {"a.bpmn": line(second)})
+    engines.theirs.deploy_files(form("b", form_id) | {"a.bpmn": line(second, process_id="other")})
+
+    engines.move("--process", "other", "--form-versions", f"{form_id}=1-2")
+
+    assert show_form(engines.ours) == "edited"
+    assert show_form(engines.ours, "other") == "b"
 
 
 def test_the_dry_run_says_that_the_cluster_numbers_a_bound_form_differently(with_gap):
@@ -363,19 +385,6 @@ def test_an_earlier_imports_process_finds_the_versions_that_a_later_one_brings(e
     assert show_form(engines.ours) == "b"
 
 
-def test_a_later_import_leaves_a_version_alone_that_is_bound_to_the_clusters_own_form(engines):
-    engines.theirs.deploy_files(form("a") | {"a.bpmn": line(fill("1"))})
-    engines.move("--form-versions", "check=1")
-    engines.run("finish")
-    engines.ours.deploy_files(form("edited") | {"a.bpmn": line(fill("2"))})
-    engines.theirs.deploy_files(form("b") | {"a.bpmn": line(fill("2"), process_id="other")})
-
-    engines.move("--process", "other", "--form-versions", "check=1-2")
-
-    assert show_form(engines.ours) == "edited"
-    assert show_form(engines.ours, "other") == "b"
-
-
 def test_a_number_never_selects_another_version_of_the_source(with_gap):
     with_gap.theirs.deploy(line(fill("2")))
     with_gap.ours.deploy_files(form("x"))
@@ -446,9 +455,7 @@ def test_a_commit_that_needs_numbers_advises_to_stage_anew(with_gap):
         ("", "ab", [], "b"),
     ],
 )
-def test_the_dry_run_says_which_form_will_be_the_latest(engines, in_cluster, in_source, effects, latest):
-    # A cluster does not use the numbers of deleted versions again, so each case has its own form.
-    form_id = f"form-{in_cluster}-{in_source}"
+def test_the_dry_run_says_which_form_will_be_the_latest(engines, in_cluster, in_source, effects, latest, form_id):
     for api, titles in ((engines.ours, in_cluster), (engines.theirs, in_source)):
         for title in titles:
             api.deploy_files(form(title, form_id))
