@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import RemoteBacklogEnded, RemoteBacklogNoted
 from flowplane_engine.core.records.requests import AskProgress, Loan, TellBacklog, TellProgress, TellServed
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 
 if TYPE_CHECKING:
@@ -136,13 +135,10 @@ class Progress:
         self._note_backlog(RemoteBacklogNoted(key, partition, is_stalled=True))
         return True
 
-    def give_up_backlog(self, key: int) -> None:
-        """Forget a stalled backlog until its partition reports it again. Raises `CommandRejected`."""
-        backlog = self._state.remote_backlogs.get(key)
-        if backlog is None or not backlog.is_stalled:
-            reason = f"No subscription with the key {key} waits for a backlog on a partition that does not answer."
-            raise CommandRejected(RejectionCode.NOT_FOUND, reason)
-        self._tokens.emit(RemoteBacklogEnded(key))
+    def forget_backlog(self, key: int) -> None:
+        """Forget a subscription's backlog, if it has one. Its partition may report it again."""
+        if key in self._state.remote_backlogs:
+            self._tokens.emit(RemoteBacklogEnded(key))
 
     def note_return(self, home: int, topic: int) -> None:
         """Note that a message has just been returned, and may be sent here again."""
@@ -171,8 +167,8 @@ class Progress:
         peer.reported_key = max(peer.reported_key, report.key)
         if isinstance(report, TellBacklog):
             self._note_backlog(RemoteBacklogNoted(report.key, sender))
-        elif report.key in self._state.remote_backlogs:
-            self._tokens.emit(RemoteBacklogEnded(report.key))
+        else:
+            self.forget_backlog(report.key)
 
     def take_served_key(self, sender: int, key: int) -> None:
         """Note the `served_key` of a delivery."""

@@ -38,6 +38,7 @@ from flowplane_engine.core.waits.rivals import (
     Receiver,
     Rival,
     list_rivals,
+    shares_key,
 )
 from flowplane_engine.core.waits.stops import Stops, may_overwrite
 from flowplane_engine.core.waits.turn_times import (
@@ -341,10 +342,18 @@ class Turns:
 
     def release_backlog(self, key: int) -> None:
         """Let nothing wait for a backlog on a partition that does not answer. Raises `CommandRejected`."""
-        self.progress.give_up_backlog(key)
-        self.wakeups.make_ready(key)
-        if key in self._state.holds:
-            self.wakeups.release(key)
+        state = self._state
+        backlog = state.remote_backlogs.get(key)
+        subscription = state.find_wait(key)
+        if backlog is None or not backlog.is_stalled or not isinstance(subscription, MessageSubscription):
+            reason = f"No subscription with the key {key} waits for a backlog on a partition that does not answer."
+            raise CommandRejected(RejectionCode.NOT_FOUND, reason)
+        # The other messages with its correlation key would otherwise wait for that partition next.
+        for wait in [subscription, *(it for it in list_rivals(subscription) if shares_key(subscription, it))]:
+            self.progress.forget_backlog(wait.key)
+            self.wakeups.make_ready(wait.key)
+            if wait.key in state.holds:
+                self.wakeups.release(wait.key)
 
     def find_next(self) -> int | None:
         """Return when a hold must be checked again."""

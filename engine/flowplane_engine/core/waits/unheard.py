@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.waits.lending import find_topic, may_reach
-from flowplane_engine.core.waits.rivals import shares_key, takes_every_message
+from flowplane_engine.core.waits.rivals import list_rivals, shares_key, takes_every_message
 from flowplane_engine.core.waits.wakeups import RETRY
 
 if TYPE_CHECKING:
@@ -89,9 +89,15 @@ class Unheard:
 
     def _await_backlog(self, wait: Rival, rival: Rival, partition: int) -> list[int]:
         """Return the blockers of a wait without a limit. A held timer shows as a problem of its own."""
-        if isinstance(wait, Timer) or self._progress.note_stall(wait.key, partition):
+        if isinstance(wait, Timer):
             return [rival.key, partition]
-        return [rival.key, partition, RETRY]
+        if not self._progress.note_stall(wait.key, partition):
+            return [rival.key, partition, RETRY]
+        # The backlogs beside it would be awaited next, and one release should free the instance.
+        for other in list_rivals(wait, with_all_branches=True):
+            if (backlog := self._state.remote_backlogs.get(other.key)) is not None:
+                self._progress.note_stall(other.key, backlog.partition)
+        return [rival.key, partition]
 
     def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
         """Return what to wait for if another instance has an earlier message, which it may still pass on."""

@@ -246,9 +246,11 @@ def test_a_release_lets_a_result_go_on_without_the_rest_of_the_backlog():
 
 
 def release_stalled(cluster):
-    for backlog in list(cluster.leaders[AWAY].state.remote_backlogs.values()):
-        if backlog.is_stalled:
-            cluster.do(AWAY, "release_backlog", backlog.key)
+    """Release what shows as a problem now, as one request of a person does."""
+    known = cluster.leaders[AWAY].state.remote_backlogs
+    for key in [key for key, backlog in known.items() if backlog.is_stalled]:
+        if key in known:
+            cluster.do(AWAY, "release_backlog", key)
     cluster.run()
 
 
@@ -266,6 +268,33 @@ def test_a_release_also_frees_the_messages_that_wait_for_another_name_of_their_k
     release_stalled(cluster)
 
     assert cluster.path.count("handled") == 6
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize("names", ["A" * 20 + "B" * 20, "AB" * 20, "B" * 3 + "A" * 20, "A" * 20 + "B" * 3])
+@pytest.mark.parametrize("other_key", [KEY, key_at(HOME, skip=1)], ids=["the same key", "another key"])
+@pytest.mark.parametrize("portions", [1, 2])
+@pytest.mark.parametrize("is_signal", [False, True], ids=["a result", "a signal"])
+def test_one_release_frees_an_instance_with_two_backlogs(names, other_key, portions, is_signal):
+    other = [b.boundary("other", "work", b.message("B", "=other"), interrupting=False), b.end("noted")]
+    cluster = Outages(model(WORK, ON_BOUNDARY, other, [b.boundary("ending", "work", GO), b.end("ended")]))
+    cluster.run()
+    for name in names:
+        cluster.publish(name, KEY if name == "A" else other_key, ttl=60)
+    cluster.start(AWAY, {"id": KEY, "other": other_key})
+    for _ in range(portions):
+        cluster.do(HOME, "process_due")
+        deliver_first_portion(cluster, AWAY)
+    cluster.down = {HOME}
+    cluster.now += 10
+    if is_signal:
+        cluster.do(AWAY, "broadcast_signal", "go")
+    else:
+        cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(7)
+
+    release_stalled(cluster)
+
     assert cluster.path[-1] == "process"
 
 
