@@ -135,6 +135,11 @@ class Progress:
         self._note_backlog(RemoteBacklogNoted(key, partition, is_stalled=True))
         return True
 
+    def is_stalled(self, key: int) -> bool:
+        """Return whether `note_stall` has recorded that for a subscription."""
+        backlog = self._state.remote_backlogs.get(key)
+        return backlog is not None and backlog.is_stalled
+
     def forget_backlog(self, key: int) -> None:
         """Forget a subscription's backlog, if it has one. Its partition may report it again."""
         if key in self._state.remote_backlogs:

@@ -343,13 +343,13 @@ class Turns:
     def release_backlog(self, key: int) -> None:
         """Let nothing wait for a backlog on a partition that does not answer. Raises `CommandRejected`."""
         state = self._state
-        backlog = state.remote_backlogs.get(key)
         subscription = state.find_wait(key)
-        if backlog is None or not backlog.is_stalled or not isinstance(subscription, MessageSubscription):
+        if not self.progress.is_stalled(key) or not isinstance(subscription, MessageSubscription):
             reason = f"No subscription with the key {key} waits for a backlog on a partition that does not answer."
             raise CommandRejected(RejectionCode.NOT_FOUND, reason)
-        # The other messages with its correlation key would otherwise wait for that partition next.
-        for wait in [subscription, *(it for it in list_rivals(subscription) if shares_key(subscription, it))]:
+        # The other messages with its key would wait for that partition next. A stalled one has a release of its own.
+        rivals = [it for it in list_rivals(subscription) if shares_key(subscription, it)]
+        for wait in [subscription, *(it for it in rivals if not self.progress.is_stalled(it.key))]:
             self.progress.forget_backlog(wait.key)
             self.wakeups.make_ready(wait.key)
             if wait.key in state.holds:

@@ -249,8 +249,7 @@ def release_stalled(cluster):
     """Release what shows as a problem now, as one request of a person does."""
     known = cluster.leaders[AWAY].state.remote_backlogs
     for key in [key for key, backlog in known.items() if backlog.is_stalled]:
-        if key in known:
-            cluster.do(AWAY, "release_backlog", key)
+        cluster.do(AWAY, "release_backlog", key)
     cluster.run()
 
 
