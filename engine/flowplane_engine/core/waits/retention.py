@@ -74,7 +74,8 @@ class Retention:
     def may_be_needed(self, message: Message) -> bool:
         """Return whether a subscription that began before a message expired may still ask for it."""
         state = self._state
-        if message.key in self._spared:
+        # Only a round decides that again. Paging can leave a second due time, which must change no record.
+        if message.key in self._spared or message.key in self._kept:
             return True
         has_other_cells = self._tokens.cells.has_other_cells
         if message.expires_at < self._settled_at or not (has_other_cells or self._may_be_late(message.expires_at)):
