@@ -64,6 +64,7 @@ def cancel_upgrade(customer: Customer) -> Operation:
 
 upgrading = from_healthy(services.upgrade_cluster, release=LATER_RELEASE)
 ROLLED_BACK = "upgrade rolled back"
+CANCELLED = "upgrade cancelled"
 SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "back up": from_healthy(services.back_up_cluster),
     "restore a backup": restore_scenario("small"),
@@ -71,7 +72,7 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "drill": request_drill,
     "upgrade": upgrading,
     ROLLED_BACK: upgrading,
-    "upgrade cancelled": cancel_upgrade,
+    CANCELLED: cancel_upgrade,
     "create": lambda customer: customer.create(),
     "restart": from_healthy(restart_cluster),
     "upgrade three nodes": from_healthy(services.upgrade_cluster, "resilient", release=LATER_RELEASE),
@@ -118,9 +119,11 @@ def test_worker_crashes_at_every_step_do_not_change_the_final_state(
         request.getfixturevalue("broken_release")
     steps, expected = run_without_crashes(customers, SCENARIOS[name])
     assert EXPECTED_STATES.get(name, OperationState.SUCCEEDED) in {state for _, state, _ in expected.operations}
+    # Rollback data exists only if the new release's pod has been quicker than the cancellation.
+    optional = {planner.DiscardPrevious()} if name == CANCELLED else set()
     for points in kill_plans(steps, list(SCENARIOS).index(name), everywhere=request.config.getoption("every_kill")):
         reached, final_state = run_with_crashes(customers, SCENARIOS[name], points)
-        assert [step for step in points if step not in reached and not is_timing_dependent(step)] == []
+        assert [step for step in points if step not in reached | optional and not is_timing_dependent(step)] == []
         assert final_state == expected, points
 
 
