@@ -224,7 +224,11 @@ MIGRATIONS: Final = {
         }
     ),
     # See `view.stalls.held_waits`.
-    90: Migration(statements=("CREATE INDEX held_backlogs ON waits (kind) WHERE kind = 'message' AND state = 'held'",)),
+    90: Migration(
+        statements=(
+            "CREATE INDEX IF NOT EXISTS held_backlogs ON waits (kind) WHERE kind = 'message' AND state = 'held'",
+        )
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.
