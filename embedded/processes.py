@@ -160,12 +160,23 @@ def run(
             _commands.add(child)
             cleanup.callback(_commands.remove, child)
             cleanup.enter_context(stop_session_on_error(child))
-        output: str = child.communicate()[0]
+        output = _read_output(child)
     if child.returncode != 0:
         tail = "\n".join(output.splitlines()[-SHOWN_LINES:])
         message = f"{purpose} failed: {Path(argv[0]).name} exited with {child.returncode}. Output:\n{tail}"
         raise ProgramFailed(message, output=tail)
     return output
+
+
+def _read_output(child: subprocess.Popen[str]) -> str:
+    """Wait for the child's end, and return its output.
+
+    Python handles a signal only after a system call has returned. A signal that arrives just before the call, or in
+    another thread, does not interrupt the call. Without a timeout, it would have no effect until the child ends.
+    """
+    while True:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return child.communicate(timeout=0.5)[0]
 
 
 @contextlib.contextmanager
