@@ -112,6 +112,15 @@ class SharedRegion:
 
         return SimpleNamespace(**{verb: partial(call, verb) for verb in ("observe", "stop", "delete_data")})
 
+    def reach_node(self, *node: Any, **cell: Any) -> SimpleNamespace:
+        """Return a node's management port. What a request changes in the node is saved too."""
+
+        def request(*arguments: Any, **kwargs: Any) -> Any:
+            with self.opened() as region:
+                return region.reach_node(*node, **cell).request(*arguments, **kwargs)
+
+        return SimpleNamespace(request=request)
+
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         time.sleep(self.plan.slow_seconds)
         with self.opened() as region:

@@ -200,6 +200,7 @@ CRASHED_IN_CI = [
     if scenario.name
     in {
         "create",
+        "revoke access",
         "remove a node",
         "rolled-back upgrade",
         "restore a backup",
