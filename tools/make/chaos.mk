@@ -2,7 +2,7 @@
 
 .PHONY: chaos drill-region static-stability $(addprefix chaos-,$(call names_in,chaos))
 
-chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
+chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; over four hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases \
 		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves chaos-sleep chaos-import
