@@ -26,6 +26,7 @@ from embedded.processes import (
     run,
     runs_inside,
     stop,
+    wait_for_exit,
 )
 from embedded.setup import CHECKOUT
 from embedded.supervision import (
@@ -182,7 +183,7 @@ def run_with_servers(home: Home, ports: ServerPorts, role: str, command: Sequenc
         subprocess.Popen(command, env=machine.environment(role)) as child,
         forward_interrupts(child),
     ):
-        status = child.wait()
+        status = wait_for_exit(child)
     return status if status >= 0 else 128 - status
 
 

@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 
 # Enough of a failed command's output to show the cause without burying the message.
 SHOWN_LINES = 25
+# Python handles a signal only after a system call has returned. A signal that arrives just before the call, or in
+# another thread, does not interrupt the call. Without a timeout, it would have no effect until a child ends.
+_SIGNAL_CHECK_SECONDS = 0.5
 GRACE_SECONDS = 15.0
 INTERRUPTED = 130
 
@@ -169,14 +172,17 @@ def run(
 
 
 def _read_output(child: subprocess.Popen[str]) -> str:
-    """Wait for the child's end, and return its output.
-
-    Python handles a signal only after a system call has returned. A signal that arrives just before the call, or in
-    another thread, does not interrupt the call. Without a timeout, it would have no effect until the child ends.
-    """
+    """Wait for the child's end, and return its output."""
     while True:
         with contextlib.suppress(subprocess.TimeoutExpired):
-            return child.communicate(timeout=0.5)[0]
+            return child.communicate(timeout=_SIGNAL_CHECK_SECONDS)[0]
+
+
+def wait_for_exit(child: subprocess.Popen[Any]) -> int:
+    """Wait for the child's end without missing a signal, and return its status."""
+    while True:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return child.wait(_SIGNAL_CHECK_SECONDS)
 
 
 @contextlib.contextmanager

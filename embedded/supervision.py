@@ -21,7 +21,7 @@ from embedded import broker, certificates, database, hints, store
 from embedded.environment import base_environment, chosen_settings
 from embedded.errors import SetupError
 from embedded.files import write_atomically
-from embedded.processes import OsProcess, processes, stop, stop_session
+from embedded.processes import OsProcess, processes, stop, stop_session, wait_for_exit
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
@@ -291,7 +291,7 @@ class Supervisor:
             SetupError: supervisor was stopped from outside.
         """
         assert self._child is not None
-        status = self._child.wait()
+        status = wait_for_exit(self._child)
         raise SetupError(f"Supervisor exited with {status}; see {self.home.logs / 'supervisor.log'}.")
 
     def shut_down(self) -> None:

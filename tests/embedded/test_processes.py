@@ -64,13 +64,15 @@ def test_an_interrupted_run_leaves_no_process(tmp_path: Path, number: signal.Sig
     wait_until(lambda: not is_alive(int(child_file.read_text())), seconds=20)
 
 
-def test_a_run_ends_at_an_interrupt_that_does_not_wake_its_thread() -> None:
+@pytest.mark.parametrize("wait", ["run(['sleep', '61'], purpose='Waiting')", "wait_for_exit(cat)"])
+def test_a_wait_ends_at_an_interrupt_that_does_not_wake_its_thread(wait: str) -> None:
     # A signal that another thread receives acts like one that arrives just before the main thread blocks.
     program = (
-        "import signal, threading\n"
-        "from embedded.processes import run, run_as_command\n"
+        "import signal, subprocess, threading\n"
+        "from embedded.processes import run, run_as_command, wait_for_exit\n"
+        "cat = subprocess.Popen(['cat'], stdin=subprocess.PIPE)\n"
         "threading.Timer(0.5, signal.raise_signal, [signal.SIGTERM]).start()\n"
-        "raise SystemExit(run_as_command(lambda: run(['sleep', '61'], purpose='Waiting')))\n"
+        f"raise SystemExit(run_as_command(lambda: {wait}))\n"
     )
     ended = subprocess.run([sys.executable, "-c", program], cwd=CHECKOUT, timeout=30, check=False)
     assert ended.returncode == 130
