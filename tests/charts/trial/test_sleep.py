@@ -89,7 +89,8 @@ def test_a_sleeper_has_no_pod_and_a_call_wakes_it(sleeper, reader, flowplane):
 
     assert sleeper.client.has_instance(key)
 
-    wait_until(lambda: sleeper.wake_at is None)
+    # The calls keep it in use. With its shortened times, a late reconciliation would otherwise begin its next sleep.
+    wait_until(lambda: sleeper.client.has_instance(key) and sleeper.wake_at is None)
     assert 'flowplane_waker_wakes_total{cause="connection"}' in run_in(flowplane, "waker", "python", "-c", SCRAPE)
 
 
