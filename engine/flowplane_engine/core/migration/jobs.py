@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -14,12 +14,18 @@ from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe
 from flowplane_engine.core.records.events import JobCreated, ListenersAdvanced
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, check_format, require_format
 from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tasks.camunda7_forms import plan_migrated_form
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
 from flowplane_engine.languages.bpmn.camunda7_settings import write_value
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.job_kinds import JobKind
-from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
+from flowplane_engine.languages.bpmn.reading.activities import (
+    EXTERNAL_FORM_HEADER,
+    FORM_KEY_HEADER,
+    NATIVE_USER_TASK_TYPE,
+    USER_TASK_TYPE,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,8 +36,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn import graph
     from flowplane_engine.languages.bpmn.graph import Element
-
-_EXTERNAL_FORM_HEADER: Final = f"{HEADER_PREFIX}externalReference"
 
 
 class JobMigrator:
@@ -44,9 +48,12 @@ class JobMigrator:
     def plan(self, mapping: ElementMapping, instance: ElementInstance, target: Element) -> Iterator[Action]:
         """Yield the changes to an instance's jobs. Raises `CommandRejected`, `EvaluationError` or `CannotContinue`."""
         for job in instance.waits:
-            if not isinstance(job, Job) or job.type == NATIVE_USER_TASK_TYPE:
+            if not isinstance(job, Job):
                 continue
-            if job.listener_event:
+            if job.type == NATIVE_USER_TASK_TYPE:
+                if change := plan_migrated_form(self._tokens, job, target, mapping.variables):
+                    yield partial(self._tokens.emit, change)
+            elif job.listener_event:
                 yield from self._plan_listener(mapping, job, target)
             elif job.type == USER_TASK_TYPE and target.job and target.job.type.text == NATIVE_USER_TASK_TYPE:
                 converted = replace(target, job=_define_converted_task(job, target.job))
@@ -155,12 +162,12 @@ def _define_converted_task(job: Job, target: graph.Job) -> graph.Job:
     form_key = headers.pop(FORM_KEY_HEADER, "")
     form_id = ""
     if not form_key or form_key.startswith(EMBEDDED_PREFIX):
-        from_target |= {FORM_KEY_HEADER, _EXTERNAL_FORM_HEADER}
+        from_target |= {FORM_KEY_HEADER, EXTERNAL_FORM_HEADER}
         form_id = target.form_id
     elif form_key.isdecimal():
         headers[FORM_KEY_HEADER] = form_key
     else:
-        headers[_EXTERNAL_FORM_HEADER] = form_key
+        headers[EXTERNAL_FORM_HEADER] = form_key
     kept = {name: text for name, text in headers.items() if name not in from_target}
     computed = {name: value for name, value in target.computed_headers.items() if name in from_target}
     return replace(target, headers=msgspec.json.encode(kept), computed_headers=computed, form_id=form_id)

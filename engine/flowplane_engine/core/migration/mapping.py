@@ -9,6 +9,7 @@ from flowplane_engine.core.waits.catching import is_event_subprocess
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, USER_TASK_TYPE
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -23,6 +24,7 @@ class ElementMapping:
     Attributes:
         ids: the mappings of elements and sequence flows.
         is_exact: as in Camunda 7, each active element must be in `ids`, and an event that is not begins anew.
+        variables: what a plan of Camunda 7 sets after the migration.
         notices: what the planning has found, including what is renewed.
     """
 
@@ -34,6 +36,7 @@ class ElementMapping:
         renewed: Collection[str],
         *,
         is_exact: bool = False,
+        variables: bytes = NO_VARIABLES,
     ) -> None:
         """Raise `CommandRejected` unless the mappings fit the two models."""
         for source_id, target_id in ids.items():
@@ -47,6 +50,7 @@ class ElementMapping:
         self.notices: set[Notice] = set()
         self.renewed = renewed
         self.is_exact = is_exact
+        self.variables = variables
         self._compensated = _pair_compensated(source, target, ids)
         for element_id in renewed:
             # One batch operation may cover several versions, of which only some have the element.

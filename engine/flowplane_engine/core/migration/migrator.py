@@ -71,7 +71,7 @@ class Migrator:
         if source.key != plan.source_key:
             raise refuse(f"It runs {name_definition(source)}, which is not the source of the plan.")
         check_room(self._tokens, instance, variables)
-        mapping = ElementMapping(source, target, plan.element_ids, plan.renewed, is_exact=True)
+        mapping = ElementMapping(source, target, plan.element_ids, plan.renewed, is_exact=True, variables=variables)
         try:
             actions = self._plan(instance, mapping)
         finally:

@@ -64,6 +64,12 @@ class FormFields:
         except (msgspec.MsgspecError, UnicodeError, RecursionError):
             raise NotInForm("The values must be a JSON object, with the form's groups and lists.") from None
 
+    def select_accepted(self, variables: bytes, submission: bytes) -> bytes:
+        """Return a valid submission to an earlier form without the entries that `merge` would refuse."""
+        given = _split(submission)
+        accepted = _select_accepted(self._root, _split(variables), given)
+        return submission if accepted == given else msgspec.json.encode(accepted)
+
     def _note_texts(self, members: dict[str, Any]) -> dict[str, Any]:
         for name, it in members.items():
             if isinstance(it, str) and (name == "valuesKey" or it.startswith("=")):
@@ -98,6 +104,24 @@ def _keep_variables(expression: str) -> str:
     """`order.salary` and `"salary"` must not show a task worker the variable `salary`."""
     rest = _NO_VARIABLE.sub(r" \1 ", expression)
     return expression if _WHOLE_DATA.search(rest) else rest
+
+
+def _select_accepted(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw]) -> dict[str, Raw]:
+    accepted = {}
+    for name, value in given.items():
+        if (member := slot.members.get(name)) is None:
+            continue
+        before = stored.get(name, _NULL)
+        try:
+            _merge(member, before, value, name)
+        except (NotInForm, msgspec.MsgspecError):
+            # The other fields of a group keep their entries.
+            if member.members and not member.is_list and bytes(value).startswith(b"{"):
+                inside = _split(before) if bytes(before).startswith(b"{") else {}
+                accepted[name] = Raw(msgspec.json.encode(_select_accepted(member, inside, _split(value))))
+        else:
+            accepted[name] = value
+    return accepted
 
 
 def _merge_members(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw], above: str) -> dict[str, object]:

@@ -38,6 +38,12 @@ WHERE e.key = ? AND s.role = 'user_task' AND NOT EXISTS (SELECT 1 FROM user_task
 """
 # In `form_tag`, this precedes the number of the version to which a task is bound. No tag in XML can hold it.
 NUMBER_MARK: Final = "\x01"
+# The `form_tag` of a Camunda 7 task with the binding `latest`, whose form changes until the task ends.
+LATEST_MARK: Final = "\x02"
+_LIST_UNMARKED: Final = """
+SELECT t.key, s.definition, s.element_id FROM user_tasks t INDEXED BY open_tasks CROSS JOIN steps s ON s.id = t.step
+WHERE t.ended IS NULL AND t.form_id != '' AND t.form_tag IS NULL
+    AND s.definition IN (SELECT key FROM camunda7_models)"""
 _ADD: Final = """
 INSERT INTO user_tasks (key, owner, instance, step, is_native, state, created, form_id, form_tag)
 VALUES (?, ?, ?, ?, ?, 'CREATED', ?, ?, ?) ON CONFLICT (key) DO UPDATE
@@ -64,6 +70,7 @@ class UserTasks:
         self._execute = database.execute
         self._sampler = TreeSampler(database.execute)
         self._find_forms = lru_cache(maxsize=1000)(self._read_forms)
+        self._has_marked_earlier_tasks = False
         # Each gets the key of the open task that its event names, or whose element it names, and the time.
         self._changes: dict[type[e.Event], Callable[[int, Any, int], object]] = {
             e.JobHeadersChanged: self._change_headers,
@@ -78,6 +85,8 @@ class UserTasks:
 
     def apply(self, batches: Sequence[StoredBatch], *, creates_tasks: bool) -> None:
         """Apply a transaction's events. One query finds the few that concern a task."""
+        if not self._has_marked_earlier_tasks:
+            self._mark_earlier_tasks()
         if not creates_tasks and not self._execute("SELECT 1 FROM user_tasks WHERE ended IS NULL LIMIT 1").fetchone():
             return
         changes = self._changes
@@ -103,6 +112,13 @@ class UserTasks:
                 self._set_state(key, *outcome)
             else:
                 self._execute("DELETE FROM user_tasks WHERE key = ?", (key,))
+
+    def _mark_earlier_tasks(self) -> None:
+        """Add the `LATEST_MARK` to open tasks that the engine 1.8.0 has stored, also after a rollback to it."""
+        for key, definition, element_id in self._execute(_LIST_UNMARKED).fetchall():
+            if self._find_forms(definition).get(element_id, _NO_FORM)[1] == LATEST_MARK:
+                self._execute("UPDATE user_tasks SET form_tag = ? WHERE key = ?", (LATEST_MARK, key))
+        self._has_marked_earlier_tasks = True
 
     def _add(self, event: e.JobCreated) -> bool:
         """Return false for a task of an earlier release whose history is deleted by now."""
@@ -172,7 +188,10 @@ class UserTasks:
 def _read_camunda7_form(task: document.XmlElement) -> tuple[str, str | None]:
     """Like `_read_form`. A number that an expression gives is left out, so that no version matches it."""
     form_id = read_setting(task, "formRef")
-    if read_setting(task, "formRefBinding") != "version":
+    binding = read_setting(task, "formRefBinding") or "latest"
+    if form_id and binding == "latest":
+        return form_id, LATEST_MARK
+    if binding != "version":
         return form_id, None
     return form_id, f"{NUMBER_MARK}{parse_version(read_setting(task, 'formRefVersion')) or ''}"
 

@@ -10,6 +10,7 @@ from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASK_QUEUES, Router, Spread
+from flowplane_engine.protocol.task_forms import TaskContent
 from flowplane_engine.protocol.types import Input, about
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 from flowplane_engine.view.tasks.changes import read_open_task
@@ -73,10 +74,12 @@ async def delete_task_draft(request: ViewRequest, body: TaskDraftCondition) -> N
         delete_note(request.database, kept)
 
 
-def read_draft(request: ViewRequest) -> TaskDraft | None:
-    """Return the draft of the task in the path. The caller must be allowed to see the task."""
-    kept = _find(request)
-    return _describe(request, kept) if kept else None
+def read_draft(request: ViewRequest, task: TaskContent) -> TaskDraft | None:
+    """Return the draft of the task in the path, as far as its form takes it. The form may have changed meanwhile."""
+    if (kept := _find(request)) is None:
+        return None
+    entries = FormFields(task.form.schema).select_accepted(task.variables, kept.text.encode())
+    return {**_describe(request, kept), "form_data": entries.decode()}
 
 
 def _find(request: ViewRequest) -> Note | None:

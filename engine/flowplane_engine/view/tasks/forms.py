@@ -74,9 +74,11 @@ async def _read(request: ViewRequest) -> TaskForm:
         form = content.form
         variables = content.variables
         has_all = True
+        draft = read_draft(request, content)
     else:
         variables, has_all = _read_last_values(request, task)
         form = await load_form(request, find_forms(request, [request.key])[request.key])
+        draft = None
     if form.kind not in ("none", "external"):
         variables = FormFields(form.schema).select_used(variables)
     return {
@@ -86,7 +88,7 @@ async def _read(request: ViewRequest) -> TaskForm:
         "has_all_values": has_all,
         "documents": [{"id": it, "file_name": name} for it, name in find_references(variables).items()],
         "comments": list_comments(request),
-        "draft": read_draft(request) if task["state"] == "open" else None,
+        "draft": draft,
     }
 
 

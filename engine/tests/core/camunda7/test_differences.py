@@ -48,6 +48,7 @@ MODELS = {
     "An import keeps the numbers": line(
         node("callActivity", "it", calledElement="p", c_calledElementBinding="version", c_calledElementVersion="2")
     ),
+    "computes its form once": line(node("userTask", "it", c_formKey="app:${page}")),
     "wait forever": line(trip(), beside=node("boundaryEvent", "failed", ERROR, attachedToRef="it")),
 }
 
@@ -58,6 +59,15 @@ def test_a_difference_gets_a_warning(text):
 
     assert warning[:2] == ("it", "RUNS_DIFFERENTLY")
     assert text in warning.message
+
+
+@pytest.mark.parametrize(("number", "count"), [("2", 0), ("${wanted}", 1)])
+def test_a_form_gets_a_warning_if_its_version_is_computed(number, count):
+    file = line(node("userTask", "it", c_formRef="check", c_formRefBinding="version", c_formRefVersion=number))
+
+    warnings = Camunda7(file).deployed[0].warnings
+
+    assert sum("computes its form once" in it.message for it in warnings) == count
 
 
 def test_an_ordinary_compensation_gets_none():

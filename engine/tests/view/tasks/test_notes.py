@@ -81,6 +81,31 @@ def test_a_refused_draft_leaves_the_kept_one(office, key, caller, body, reason):
     assert stored(office) == ["First", ENTRIES]
 
 
+CITY = {"type": "textfield", "key": "address.city"}
+STREET = {"type": "textfield", "key": "address.street"}
+AMOUNT = {"type": "number", "key": "amount"}
+ADDRESS = {"city": "Ulm", "street": "Markt"}
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ([AMOUNT | {"readonly": True}, CITY, STREET], {"address": ADDRESS}),
+        ([CITY, STREET], {"address": ADDRESS}),
+        ([AMOUNT, CITY, STREET | {"readonly": True}], {"amount": 12, "address": {"city": "Ulm"}}),
+        ([{"type": "dynamiclist", "path": "amount", "isRepeating": True, "components": []}], {}),
+    ],
+    ids=["read-only", "removed", "in a group", "now a list"],
+)
+def test_a_draft_leaves_out_what_a_changed_form_does_not_take(office, key, monkeypatch, fields, expected):
+    monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": [AMOUNT, CITY, STREET]}))
+    office.act(ADA, "PUT", f"tasks/{key}/draft", form_data=json.dumps({"amount": 12, "address": ADDRESS}))
+
+    monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": fields}))
+
+    assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == expected
+
+
 def test_a_task_has_a_limited_number_of_comments(office, key):
     statuses = [office.comment(BEN, key, str(it)).status for it in range(MAX_COMMENTS)]
     assert statuses[-2:] == [200, 409]

@@ -26,6 +26,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior, Binding, Call, Decis
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.activities import (
     DEFAULT_RETRIES,
+    EXTERNAL_FORM_HEADER,
     FORM_KEY_HEADER,
     JOB_PRIORITIES,
     NATIVE_USER_TASK_TYPE,
@@ -178,7 +179,7 @@ class ActivityReader:
             if text := read_setting(xml, name):
                 job.computed_headers[HEADER_PREFIX + name] = self._read_attribute(name, text)
         if key := read_setting(xml, "formKey"):
-            job.computed_headers[f"{HEADER_PREFIX}externalReference"] = self._read("a form key", key)
+            job.computed_headers[EXTERNAL_FORM_HEADER] = self._read("a form key", key)
         elif has_generated_form(xml):
             job.computed_headers[FORM_KEY_HEADER] = Expression(EMBEDDED_PREFIX + GENERATED_FORM_ID)
 

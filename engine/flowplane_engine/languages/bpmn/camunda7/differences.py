@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
-from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.bpmn.reading.activities import EXTERNAL_FORM_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ def warn_of_differences(draft: Draft) -> None:
     unguarded = _index_unguarded_handlers(draft.process)
     for element, xml in draft.origins.items():
         texts = [*_describe_execution(element), *_describe_bindings(element), *_describe_throw(element, unguarded)]
+        texts += _describe_form(element)
         if element in with_handlers_inside:
             texts += _describe_compensation(element)
         for text in texts:
@@ -65,6 +66,18 @@ def _describe_bindings(element: Element) -> Iterator[str]:
         yield (
             "is bound to a version's number. An import keeps the numbers of Camunda 7. "
             "Without one, a cluster counts from 1, and gives an unchanged file no new version"
+        )
+
+
+def _describe_form(element: Element) -> Iterator[str]:
+    if (job := element.job) is None:
+        return
+    number = job.form_binding.selector if job.form_binding else None
+    key = job.computed_headers.get(EXTERNAL_FORM_HEADER)
+    if any(expression is not None and not expression.is_constant for expression in (number, key)):
+        yield (
+            "computes its form once, when the task is created. Camunda 7 computes it for each request, "
+            "which matters if its variables change meanwhile"
         )
 
 

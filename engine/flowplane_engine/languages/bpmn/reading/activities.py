@@ -31,6 +31,7 @@ USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
 TASK_TYPES = frozenset({NATIVE_USER_TASK_TYPE, USER_TASK_TYPE})
 FORM_KEY_HEADER = "io.camunda.zeebe:formKey"
+EXTERNAL_FORM_HEADER = "io.camunda.zeebe:externalReference"
 _USER_TASK_HEADERS = {
     "assignmentDefinition": ("assignee", "candidateGroups", "candidateUsers"),
     "taskSchedule": ("dueDate", "followUpDate"),

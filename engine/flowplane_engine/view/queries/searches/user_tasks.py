@@ -11,7 +11,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import read_date, read_tests
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.history.tables.rows import to_json
-from flowplane_engine.view.history.user_tasks import NUMBER_MARK
+from flowplane_engine.view.history.user_tasks import LATEST_MARK, NUMBER_MARK
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, Bindings, ValueKind, compare
@@ -36,8 +36,10 @@ _INDEXED: Final = ("elementId", "processDefinitionId", "processDefinitionKey", "
 _IN_STATES: Final = "t.state IN (SELECT value FROM json_each(:states))"
 _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
-# The version that the task began with, or else as `core.flow.bindings` chooses.
-FORM_KEY: Final = f"""coalesce((SELECT key FROM forms WHERE key = t.form_key),
+# The version that the task's headers name, or else as `core.flow.bindings` chooses. An open task with the
+# `LATEST_MARK` has the latest version, which its headers name once it is completed.
+FORM_KEY: Final = f"""coalesce(
+    (SELECT key FROM forms WHERE key = t.form_key AND (t.form_tag IS NOT '{LATEST_MARK}' OR t.ended IS NOT NULL)),
     CASE WHEN t.form_tag GLOB '{NUMBER_MARK}*' THEN (SELECT f.key FROM forms f CROSS JOIN resources r ON r.key = f.key
         WHERE f.id = t.form_id AND r.version = substr(t.form_tag, 2)
             AND NOT EXISTS (SELECT 1 FROM imported_forms WHERE key = f.key AND source_version != r.version))

@@ -1,0 +1,85 @@
+"""Changes the form of an open Camunda 7 user task, because Camunda 7 reads it from the model for each request."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.flow.bindings import choose_task_form
+from flowplane_engine.core.records.events import JobHeadersChanged
+from flowplane_engine.core.tasks.user_tasks import decode_headers, evaluate_attributes
+from flowplane_engine.core.variables.juel_host import JuelHost
+from flowplane_engine.languages.bpmn.reading.activities import EXTERNAL_FORM_HEADER, FORM_KEY_HEADER
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import AddForm
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.instances import Job
+    from flowplane_engine.languages.bpmn import graph
+    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.feel import Expression
+
+_FORM_HEADERS: Final = (FORM_KEY_HEADER, EXTERNAL_FORM_HEADER)
+
+
+def find_latest_form(state: State, task: Job) -> AddForm | None:
+    """Return the latest version of the form, if this is a Camunda 7 task with the binding `latest`."""
+    definition = task.owner.element.job
+    if not task.process.is_camunda7 or definition is None or definition.form_binding is not None:
+        return None
+    return state.resources.latest_forms.get(definition.form_id)
+
+
+def record_latest_form(tokens: Tokens, task: Job) -> None:
+    """Record the version with which a task is completed, so that the history shows the form that was filled in."""
+    if (form := find_latest_form(tokens.state, task)) is None:
+        return
+    headers = decode_headers(task.headers)
+    if headers.get(FORM_KEY_HEADER) != str(form.key):
+        tokens.emit(JobHeadersChanged(task.key, msgspec.json.encode(headers | {FORM_KEY_HEADER: str(form.key)})))
+
+
+def plan_migrated_form(tokens: Tokens, task: Job, target: Element, variables: bytes) -> JobHeadersChanged | None:
+    """Return the event that gives a task its target's form, if it needs one. The migration also sets `variables`.
+
+    Raises `EvaluationError` or `CannotContinue`.
+    """
+    source = task.owner.element.job
+    if not target.process.is_camunda7 or source is None or target.job is None:
+        return None
+    # An unchanged expression is not evaluated again, so that it cannot refuse the migration.
+    if _is_computed(target.job) and _describe_form(source) == _describe_form(target.job):
+        return None
+    context = tokens.context_of(task.owner, target.process)
+    assert isinstance(context.host, JuelHost)
+    context.host.assume(variables)
+    before = decode_headers(task.headers)
+    after = {name: text for name, text in before.items() if name not in _FORM_HEADERS}
+    after |= decode_headers(evaluate_attributes(_select_form_headers(target.job), context))
+    if target.job.form_id and (form := choose_task_form(tokens.state, target, context)):
+        after[FORM_KEY_HEADER] = str(form.key)
+    if after == before:
+        return None
+    return JobHeadersChanged(task.key, msgspec.json.encode(after))
+
+
+def _select_form_headers(job: graph.Job) -> dict[str, Expression]:
+    return {name: value for name, value in job.computed_headers.items() if name in _FORM_HEADERS}
+
+
+def _list_expressions(job: graph.Job) -> list[Expression]:
+    expressions = list(_select_form_headers(job).values())
+    if job.form_binding and job.form_binding.selector:
+        expressions.append(job.form_binding.selector)
+    return expressions
+
+
+def _is_computed(job: graph.Job) -> bool:
+    return not all(expression.is_constant for expression in _list_expressions(job))
+
+
+def _describe_form(job: graph.Job) -> list[str]:
+    """Return the settings that choose a task's form, in a shape that two versions can compare."""
+    return [job.form_id, *(expression.text for expression in _list_expressions(job))]
