@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import signal
 import sys
 import time
 from argparse import Namespace
@@ -35,6 +34,7 @@ from tools.bench.engine_inside.scaling import CASES, measure_scaling
 from tools.bench.engine_inside.waiting import measure_hot_path, measure_large, measure_small
 from tools.bench.support.parts import Parts
 from tools.bench.support.sizes import sized
+from tools.bench.support.termination import interrupt_at_sigterm
 
 IDLE_SECONDS = sized(5, tiny=1)
 
@@ -137,8 +137,7 @@ def _read_options() -> Namespace:
 def main() -> None:
     """Read the command line, measure, and print the table."""
     options = _read_options()
-    # An exception stops the servers on its way out.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    interrupt_at_sigterm()
     program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.")
     print(f"TLS, RS256 tokens and fsync are on. A load runs for {ROUNDS} rounds of {options.seconds:g} s.\n")

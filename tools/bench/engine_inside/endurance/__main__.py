@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
-import signal
 import sys
 from pathlib import Path
 from tempfile import mkdtemp
@@ -21,6 +20,7 @@ from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.support.parts import Parts
 from tools.bench.support.sizes import sized
+from tools.bench.support.termination import interrupt_at_sigterm
 
 _NODES = 3
 _CAPACITY_SECONDS = sized(40, tiny=3)
@@ -84,7 +84,7 @@ def _parse_options() -> argparse.Namespace:
 def main() -> int:
     """Run, and return 1 if a goal was missed. The nodes' data and logs then stay."""
     options = _parse_options()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    interrupt_at_sigterm()
     folder = Path(mkdtemp(prefix="flowplane-endurance-"))
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.")
     print(f"The nodes' data and logs are in {folder}, which is deleted if all goals are met.")
