@@ -64,7 +64,11 @@ class Leftover:
 def list_leftovers(actor: Actor, departure: Departure) -> list[Leftover]:
     """Return what the actor may see of a former member's leftovers. Calls the clusters."""
     found = [_describe(actor, item) for item in list_items(actor.organization, departure.item_ids)]
-    return found + sorted(_visit_clusters(actor, departure, None, None), key=lambda it: (it.name, it.id))
+    deadline = time.monotonic() + _SECONDS
+    in_clusters: list[Leftover] = []
+    for row in _list_clusters(actor, departure):
+        in_clusters += _visit_cluster(actor, row, departure, None, None, deadline)
+    return found + sorted(in_clusters, key=lambda it: (it.name, it.id))
 
 
 def settle_departure(
@@ -82,7 +86,7 @@ def settle_departure(
     address = successor.user.email if successor else ""
     heir = successor if keeps_credentials else None
     # The clusters come first, so that no credential stays locked while one of them is slow.
-    left = list(_visit_clusters(actor, departure, address, heir))
+    left = _settle_clusters(actor, departure, address, heir)
     for item in list_items(actor.organization, departure.item_ids):
         try:
             _settle_item(actor.for_revoking(), item, heir)
@@ -113,32 +117,51 @@ def _settle_item(actor: Actor, item: Item, successor: Membership | None) -> None
         revoke_credential(actor=actor, credential_id=item.pk)
 
 
-def _visit_clusters(
-    actor: Actor, departure: Departure, successor: str | None, heir: Membership | None
-) -> Iterator[Leftover]:
-    """Yield what remains or may remain in the clusters. Without a `successor`, change nothing."""
-    deadline = time.monotonic() + _SECONDS
+def _list_clusters(actor: Actor, departure: Departure) -> list[Cluster]:
+    rows = Cluster.objects.for_actor(actor).filter(deleted_at=None).exclude(pk__in=departure.settled_cluster_ids)
     # A random order lets a repeated request get past a cluster that uses up the time.
-    for row in Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?"):
-        name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
-        if departure.setting_ids:
-            unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)
-            if time.monotonic() < deadline:
-                yield from _visit_settings(actor, unread, departure, heir, is_settling=successor is not None)
-            else:
-                yield unread
-        count, problem = None, _NO_TIME
-        try:
-            actor.require(Permission.TASKS_MANAGE)
-            if time.monotonic() < deadline:
-                mover = make_task_mover(actor, selectors.cluster(actor, row.pk, for_tasks=True), deadline)
-                count, problem = _visit(actor, mover, departure, successor)
-        except NoView:
-            continue
-        except ControlPlaneError as error:
-            problem = error.message
-        if count or problem:
-            yield Leftover("tasks", row.pk, name, task_count=count, problem=problem)
+    return list(rows.order_by("?"))
+
+
+def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: Membership | None) -> list[Leftover]:
+    """Return what remains in the clusters, and note the progress if they need more than one request."""
+    deadline = time.monotonic() + _SECONDS
+    settled_ids = list(departure.settled_cluster_ids)
+    left: list[Leftover] = []
+    for row in _list_clusters(actor, departure):
+        if found := list(_visit_cluster(actor, row, departure, successor, heir, deadline)):
+            left += found
+        else:
+            settled_ids.append(row.pk)
+    # After a complete round, the next request asks all clusters again, because they may have new tasks by then.
+    is_round_complete = time.monotonic() < deadline
+    Departure.objects.filter(pk=departure.pk).update(settled_cluster_ids=[] if is_round_complete else settled_ids)
+    return left
+
+
+def _visit_cluster(
+    actor: Actor, row: Cluster, departure: Departure, successor: str | None, heir: Membership | None, deadline: float
+) -> Iterator[Leftover]:
+    """Yield what remains or may remain in a cluster. Without a `successor`, change nothing."""
+    name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+    if departure.setting_ids:
+        unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)
+        if time.monotonic() < deadline:
+            yield from _visit_settings(actor, unread, departure, heir, is_settling=successor is not None)
+        else:
+            yield unread
+    count, problem = None, _NO_TIME
+    try:
+        actor.require(Permission.TASKS_MANAGE)
+        if time.monotonic() < deadline:
+            mover = make_task_mover(actor, selectors.cluster(actor, row.pk, for_tasks=True), deadline)
+            count, problem = _visit(actor, mover, departure, successor)
+    except NoView:
+        return
+    except ControlPlaneError as error:
+        problem = error.message
+    if count or problem:
+        yield Leftover("tasks", row.pk, name, task_count=count, problem=problem)
 
 
 def _visit_settings(

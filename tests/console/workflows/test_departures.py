@@ -1,7 +1,13 @@
 """Tasks follow a person and not an address, and admins settle what a leaver has left. The engine is real."""
 
+import itertools
+from types import SimpleNamespace
+
 import pytest
 
+from billing.models import Plan
+from provisioning import services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Release
 from tenants.models import Credential, Departure, IdempotencyRecord, Webhook
 from tenants.services import change_role
@@ -128,6 +134,29 @@ def test_credentials_that_were_handed_over_are_the_successors_to_leave(alice, ap
     api(alice).post(f"/api/v1{leaver[0]}/settlement", body, format="json")
     directory.activate(entry, False)
     assert Credential.objects.get(name="Deployments").pk in Departure.objects.get().item_ids
+
+
+@pytest.fixture
+def slow_clusters(alice, orders, leaver, monkeypatch):
+    """Three clusters without a view, of which a request has the time to ask two."""
+    Plan.objects.update(max_clusters=3)
+    for name in ("second", "third"):
+        request = ClusterRequest(name, "dev", orders.row.region_id, "small", "stable")
+        services.create_cluster(actor=alice.actor, request=request)
+    Cluster.objects.update(release=Release.objects.get_or_create(pk="1.0.0")[0])
+    readings = itertools.count(step=6)
+    monkeypatch.setattr("provisioning.workflows.departures.time", SimpleNamespace(monotonic=lambda: next(readings)))
+
+
+@pytest.mark.usefixtures("slow_clusters")
+def test_a_settlement_continues_with_the_clusters_for_which_it_had_no_time(alice, api, leaver):
+    first = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+    assert len(first.json()["leftovers"]) == 1
+
+    second = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+
+    assert second.json()["leftovers"] == []
+    assert not Departure.objects.exists()
 
 
 def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):

@@ -1,0 +1,18 @@
+"""Lets the settlement of a departure continue where an earlier request ran out of time."""
+
+from __future__ import annotations
+
+from django.contrib.postgres.fields import ArrayField
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    dependencies = [("tenants", "0046_rights_index")]
+
+    operations = [
+        migrations.AddField(
+            model_name="departure",
+            name="settled_cluster_ids",
+            field=ArrayField(base_field=models.UUIDField(), db_default=[], default=list, size=None),
+        ),
+    ]
