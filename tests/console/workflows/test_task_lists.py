@@ -114,6 +114,20 @@ def test_a_suspended_task_offers_no_completion(browser, api, alice, tasks, view_
     assert "Save for later" in shown
 
 
+def test_an_ended_task_says_that_its_form_was_deleted(browser, api, alice, tasks, view_engine):
+    model = write_model("linked", 'formId="check"')
+    files = [("resources", ("a.form", '{"id": "check", "components": []}')), ("resources", ("a.bpmn", model))]
+    view_engine.command("deployments", files=files)
+    view_engine.start("linked")
+    key = view_engine.find_newest_task()
+    form_key = view_engine.request("GET", f"/v2/user-tasks/{key}").json()["formKey"]
+    api(alice).post(f"/api/v1{tasks}/{key}/completion", {}, format="json")
+
+    view_engine.command(f"resources/{form_key}/deletion")
+
+    assert "is not deployed any more" in text_of(browser(alice), f"{tasks}/{key}")
+
+
 def test_only_a_page_that_can_be_loaded_again_names_its_time_zone(browser, alice, tasks, view_engine):
     task, session = f"{tasks}/{view_engine.add_task()}", browser(alice)
     session.cookies["time_zone"] = "Europe/Berlin"

@@ -153,9 +153,8 @@ class Migrator:
             subscriptions = plan_subscriptions(tokens, self._catcher, mapping, instance, target)
             jobs = list(self._jobs.plan(mapping, instance, target))
         except (EvaluationError, CannotContinue) as error:
-            raise refuse(
-                f"An event or job of {target.label} cannot be evaluated in the target version: {error}"
-            ) from None
+            problem = f"An event, job or form of {target.label} cannot be evaluated in the target version"
+            raise refuse(f"{problem}: {str(error).removesuffix('.')}.") from None
         events = [ElementMigrated(instance.key, mapping.target.key, target.index), *plan_completed(mapping, instance)]
         return [
             *(partial(tokens.emit, event) for event in events),

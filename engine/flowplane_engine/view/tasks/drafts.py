@@ -55,6 +55,8 @@ async def save_task_draft(request: ViewRequest, body: NewTaskDraft) -> TaskDraft
     if len(entries) > MAX_DRAFT_BYTES:
         raise Refused(f"Only {MAX_DRAFT_BYTES // 1024} KiB of entries can be kept. You can still complete the task.")
     task = await read_open_task(request, TaskAction.COMPLETE)
+    if task.form.kind == "missing":
+        raise Refused(f"The task's form {task.form.reference!r} is not deployed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     # Otherwise a draft could show the next assignee a false value in a read-only field.
     with refusing_invalid():
         FormFields(task.form.schema).merge(task.variables, entries)

@@ -6,6 +6,7 @@ import pytest
 from tests.core.camunda7.build import line, node
 from tests.node.camunda7.client import values
 from tests.node.rest.client import result_of
+from tests.view.tasks.test_form_versions import CAMUNDA_8
 
 
 def form(name, title):
@@ -127,6 +128,18 @@ def test_the_form_key_of_the_target_sees_the_variables_of_the_plan(api, name, be
     result_of(migrate(api, task, target, page="new"))
 
     assert api.get(f"task/{task['id']}")["formKey"] == "app:new"
+
+
+def test_a_task_names_the_form_that_it_has_kept_in_a_camunda_8_model(ours, name):
+    deploy(ours, name, link(name), form(name, "source"))
+    task = open_task(ours, name)
+    model = CAMUNDA_8.replace(b'id="process"', f'id="{name}"'.encode())
+    result_of(ours.send("POST", "../v2/deployments", files={"resources": ("a.bpmn", model)}))
+
+    result_of(migrate(ours, task, ours.get(f"process-definition/key/{name}")["id"]))
+
+    assert show_form(ours, task) == "source"
+    assert ours.get(f"task/{task['id']}")["camundaFormRef"]["key"] == name
 
 
 def test_a_form_key_that_cannot_be_computed_refuses_the_migration(ours, name):

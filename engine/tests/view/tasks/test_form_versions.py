@@ -43,7 +43,7 @@ class Forms(ViewScenario):
     @property
     def shown(self):
         (task,) = self.find("user-tasks", state={"$in": ["CREATED", "COMPLETED"]})
-        return self.titles[task["formKey"]]
+        return self.titles.get(task["formKey"])
 
 
 MODELS = pytest.mark.parametrize(
@@ -71,6 +71,18 @@ def test_an_ended_task_keeps_the_form_that_it_ended_with(model, title):
     forms.deploy("third")
 
     assert forms.shown == title
+
+
+@pytest.mark.parametrize("model", [camunda_7("latest"), CAMUNDA_8], ids=["Camunda 7", "Camunda 8"])
+def test_no_other_form_replaces_the_deleted_one_of_an_ended_task(model):
+    forms = Forms(model)
+    (first,) = forms.titles
+    forms.complete_task()
+    forms.deploy("second")
+
+    forms.do(forms.engine.delete_resource, int(first))
+
+    assert forms.shown is None
 
 
 def test_a_form_from_a_snapshot_does_not_change_an_ended_task():

@@ -41,7 +41,7 @@ from flowplane_engine.view.queries.camunda7.models import describe_tasks
 from flowplane_engine.view.queries.searches.operators import NUMBER, Related
 from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, column
-from flowplane_engine.view.queries.searches.user_tasks import USER_TASKS
+from flowplane_engine.view.queries.searches.user_tasks import FORM_KEY, USER_TASKS
 from flowplane_engine.view.queries.searches.variables import in_variables
 
 if TYPE_CHECKING:
@@ -77,8 +77,10 @@ _BY_ANY_CANDIDATE: Final = {
     "withCandidateUsers": only(_FOR_USER.format("1")),
     "withoutCandidateUsers": only(f"NOT {_FOR_USER.format('1')}"),
 }
+# A task that was migrated to a Camunda 8 model has kept its form, whichever one its element links.
+_FORM_ID: Final = f"coalesce((SELECT id FROM forms WHERE key = {FORM_KEY}), t.form_id)"
 # An imported process and its later versions count a form's versions as the source did.
-_FORM: Final = """CASE WHEN t.form_id != '' THEN json_object('key', t.form_id, 'version', coalesce(
+_FORM: Final = f"""CASE WHEN {_FORM_ID} != '' THEN json_object('key', {_FORM_ID}, 'version', coalesce(
     (SELECT source_version FROM imported_forms WHERE key = t.form_key
         AND EXISTS (SELECT 1 FROM imported_models WHERE key = (SELECT definition FROM steps WHERE id = t.step))),
     (SELECT version FROM resources WHERE key = t.form_key))) END"""

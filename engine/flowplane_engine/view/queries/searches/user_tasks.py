@@ -37,10 +37,12 @@ _IN_STATES: Final = "t.state IN (SELECT value FROM json_each(:states))"
 _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
 # The version that the task's headers name, or else as `core.flow.bindings` chooses. An open task with the
-# `LATEST_MARK` has the latest version, which its headers name once it is completed.
+# `LATEST_MARK` has the latest version, which its headers name once it is completed. No other version replaces the
+# deleted one of an ended task, because it would show a task worker variables that the task never had.
 FORM_KEY: Final = f"""coalesce(
     (SELECT key FROM forms WHERE key = t.form_key AND (t.form_tag IS NOT '{LATEST_MARK}' OR t.ended IS NOT NULL)),
-    CASE WHEN t.form_tag GLOB '{NUMBER_MARK}*' THEN (SELECT f.key FROM forms f CROSS JOIN resources r ON r.key = f.key
+    CASE WHEN t.ended IS NOT NULL AND t.form_key IS NOT NULL THEN NULL
+    WHEN t.form_tag GLOB '{NUMBER_MARK}*' THEN (SELECT f.key FROM forms f CROSS JOIN resources r ON r.key = f.key
         WHERE f.id = t.form_id AND r.version = substr(t.form_tag, 2)
             AND NOT EXISTS (SELECT 1 FROM imported_forms WHERE key = f.key AND source_version != r.version))
     ELSE coalesce((SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
