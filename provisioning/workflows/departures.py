@@ -5,11 +5,13 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from itertools import islice
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import QuerySet
+from django.utils import timezone
 
 from common.errors import ControlPlaneError, InvalidRequest
 from provisioning import selectors
@@ -31,6 +33,8 @@ from tenants.services.webhooks.subscriptions import delete_webhook
 
 MAX_COUNTED = 500
 _SECONDS = 15
+# A settled cluster can get new tasks or be restored, so a later request does not rely on what an earlier one found.
+_MAX_ROUND = timedelta(minutes=30)
 _UNFINISHED = "Some tasks are not moved yet. Send the request again."
 _NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
 _NO_TIME = "There was no time left to ask this cluster. Try again."
@@ -66,7 +70,7 @@ def list_leftovers(actor: Actor, departure: Departure) -> list[Leftover]:
     found = [_describe(actor, item) for item in list_items(actor.organization, departure.item_ids)]
     deadline = time.monotonic() + _SECONDS
     in_clusters: list[Leftover] = []
-    for row in _list_clusters(actor, departure):
+    for row in _list_clusters(actor):
         in_clusters += _visit_cluster(actor, row, departure, None, None, deadline)
     return found + sorted(in_clusters, key=lambda it: (it.name, it.id))
 
@@ -117,25 +121,30 @@ def _settle_item(actor: Actor, item: Item, successor: Membership | None) -> None
         revoke_credential(actor=actor, credential_id=item.pk)
 
 
-def _list_clusters(actor: Actor, departure: Departure) -> list[Cluster]:
-    rows = Cluster.objects.for_actor(actor).filter(deleted_at=None).exclude(pk__in=departure.settled_cluster_ids)
+def _list_clusters(actor: Actor) -> QuerySet[Cluster]:
     # A random order lets a repeated request get past a cluster that uses up the time.
-    return list(rows.order_by("?"))
+    return Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?")
 
 
 def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: Membership | None) -> list[Leftover]:
     """Return what remains in the clusters, and note the progress if they need more than one request."""
     deadline = time.monotonic() + _SECONDS
-    settled_ids = list(departure.settled_cluster_ids)
+    since = timezone.now()
+    settled_ids = []
+    if departure.settling_since and since - departure.settling_since < _MAX_ROUND:
+        since = departure.settling_since
+        settled_ids = list(departure.settled_cluster_ids)
     left: list[Leftover] = []
-    for row in _list_clusters(actor, departure):
+    for row in _list_clusters(actor).exclude(pk__in=settled_ids):
         if found := list(_visit_cluster(actor, row, departure, successor, heir, deadline)):
             left += found
         else:
             settled_ids.append(row.pk)
-    # After a complete round, the next request asks all clusters again, because they may have new tasks by then.
-    is_round_complete = time.monotonic() < deadline
-    Departure.objects.filter(pk=departure.pk).update(settled_cluster_ids=[] if is_round_complete else settled_ids)
+    stored = Departure.objects.filter(pk=departure.pk)
+    if time.monotonic() < deadline:
+        stored.update(settled_cluster_ids=[], settling_since=None)
+    else:
+        stored.update(settled_cluster_ids=settled_ids, settling_since=since)
     return left
 
 

@@ -15,4 +15,5 @@ class Migration(migrations.Migration):
             name="settled_cluster_ids",
             field=ArrayField(base_field=models.UUIDField(), db_default=[], default=list, size=None),
         ),
+        migrations.AddField(model_name="departure", name="settling_since", field=models.DateTimeField(null=True)),
     ]

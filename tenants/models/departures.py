@@ -25,6 +25,7 @@ class Departure(OwnedByOrganization):
     setting_ids = ArrayField(models.CharField(max_length=19), default=list, db_default=[])
     # The clusters that a settlement had finished when it ran out of time. The next request continues with the others.
     settled_cluster_ids = ArrayField(models.UUIDField(), default=list, db_default=[])
+    settling_since = models.DateTimeField(null=True)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
 

@@ -1,9 +1,11 @@
 """Tasks follow a person and not an address, and admins settle what a leaver has left. The engine is real."""
 
 import itertools
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
+from django.utils import timezone
 
 from billing.models import Plan
 from provisioning import services
@@ -157,6 +159,16 @@ def test_a_settlement_continues_with_the_clusters_for_which_it_had_no_time(alice
 
     assert second.json()["leftovers"] == []
     assert not Departure.objects.exists()
+
+
+@pytest.mark.usefixtures("slow_clusters")
+def test_a_later_settlement_asks_all_clusters_again(alice, api, leaver):
+    api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+    Departure.objects.update(settling_since=timezone.now() - timedelta(minutes=31))
+
+    later = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+
+    assert len(later.json()["leftovers"]) == 1
 
 
 def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
