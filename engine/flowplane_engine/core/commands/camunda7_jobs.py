@@ -10,7 +10,7 @@ from flowplane_engine.core.flow.juel_steps import JuelStep
 from flowplane_engine.core.records.events import Exit, LoopItemCompleted, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_task
-from flowplane_engine.core.tasks.camunda7_forms import record_latest_form
+from flowplane_engine.core.tasks.forms import record_form
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.languages.bpmn.generated_forms import type_submission
@@ -40,7 +40,7 @@ def complete_user_task(tokens: Tokens, task: Job, settings: Settings, variables:
         reason = f"The task was not completed, because its listener failed: {error}."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None
     write = step.plan_writes(check_room)
-    record_latest_form(tokens, task)
+    record_form(tokens, task)
     tokens.emit(WaitEnded(task.key))
     tokens.complete(task.owner, variables)
     write()

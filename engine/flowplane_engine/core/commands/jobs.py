@@ -23,6 +23,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import Job, check_not_suspended
+from flowplane_engine.core.tasks.forms import record_form
 from flowplane_engine.core.tasks.listeners import complete_listener
 from flowplane_engine.core.tasks.task_listeners import begin_change, check_unchanging, complete_task_listener
 from flowplane_engine.languages.bpmn.graph import EventType
@@ -105,6 +106,8 @@ class Jobs:
         if settings and key in self._state.user_tasks:
             camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
         elif not job.kind:
+            if key in self._state.user_tasks:
+                record_form(self._tokens, job)
             listeners = job.owner.element.listeners
             if listeners and ListenerEvent.COMPLETING in listeners and key in self._state.user_tasks:
                 listening = Listening(ListenerEvent.COMPLETING, action=action or "complete", variables=variables)

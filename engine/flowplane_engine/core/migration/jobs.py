@@ -14,7 +14,7 @@ from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe
 from flowplane_engine.core.records.events import JobCreated, ListenersAdvanced
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, check_format, require_format
 from flowplane_engine.core.tables.instances import Job
-from flowplane_engine.core.tasks.camunda7_forms import plan_migrated_form
+from flowplane_engine.core.tasks.forms import plan_migrated_form
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
 from flowplane_engine.languages.bpmn.camunda7_settings import write_value

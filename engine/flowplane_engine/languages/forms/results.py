@@ -115,13 +115,32 @@ def _select_accepted(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw])
         try:
             _merge(member, before, value, name)
         except (NotInForm, msgspec.MsgspecError):
-            # The other fields of a group keep their entries.
-            if member.members and not member.is_list and bytes(value).startswith(b"{"):
-                inside = _split(before) if bytes(before).startswith(b"{") else {}
-                accepted[name] = Raw(msgspec.json.encode(_select_accepted(member, inside, _split(value))))
+            # The other fields of a list or a group keep their entries.
+            if member.is_list and bytes(value).startswith(b"["):
+                accepted[name] = Raw(msgspec.json.encode(_select_accepted_rows(member, before, value)))
+            elif member.members and not member.is_list and bytes(value).startswith(b"{"):
+                inside = _select_accepted(member, _read_members(before), _split(value))
+                accepted[name] = Raw(msgspec.json.encode(inside))
         else:
             accepted[name] = value
     return accepted
+
+
+def _select_accepted_rows(slot: _Slot, stored: Raw, given: Raw) -> list[dict[str, Raw]]:
+    stored_rows = dict(enumerate(_split_list(stored) if bytes(stored).startswith(b"[") else ()))
+    rows = []
+    for index, row in enumerate(map(_read_members, _split_list(given))):
+        place = msgspec.json.decode(row[_ROW]) if _ROW in row else index
+        before = stored_rows.get(place, _NULL) if isinstance(place, int) else _NULL
+        accepted = _select_accepted(slot, _read_members(before), row)
+        if _ROW in row:
+            accepted[_ROW] = row[_ROW]
+        rows.append(accepted)
+    return rows
+
+
+def _read_members(value: Raw) -> dict[str, Raw]:
+    return _split(value) if bytes(value).startswith(b"{") else {}
 
 
 def _merge_members(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw], above: str) -> dict[str, object]:
@@ -145,7 +164,7 @@ def _merge(slot: _Slot, stored: Raw, given: Raw, path: str) -> object:
 
 
 def _merge_object(slot: _Slot, stored: Raw, given: dict[str, Raw], path: str) -> object:
-    members = _split(stored) if bytes(stored).startswith(b"{") else {}
+    members = _read_members(stored)
     return {**members, **_merge_members(slot, members, given, f"{path}.")}
 
 

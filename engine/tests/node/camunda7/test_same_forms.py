@@ -6,7 +6,7 @@ import pytest
 from tests.core.camunda7.build import line, node
 from tests.node.camunda7.client import values
 from tests.node.rest.client import result_of
-from tests.view.tasks.test_form_versions import CAMUNDA_8
+from tests.view.tasks.linked_form import CAMUNDA_8
 
 
 def form(name, title):
@@ -131,8 +131,9 @@ def test_the_form_key_of_the_target_sees_the_variables_of_the_plan(api, name, be
 
 
 def test_a_task_names_the_form_that_it_has_kept_in_a_camunda_8_model(ours, name):
-    deploy(ours, name, link(name), form(name, "source"))
+    deploy(ours, name, link(name), form(name, "first"))
     task = open_task(ours, name)
+    ours.deploy_files(form(name, "source"))
     model = CAMUNDA_8.replace(b'id="process"', f'id="{name}"'.encode())
     result_of(ours.send("POST", "../v2/deployments", files={"resources": ("a.bpmn", model)}))
 

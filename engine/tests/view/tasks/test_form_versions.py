@@ -7,14 +7,7 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.view.history.projection import Projection
 from tests.core.camunda7.build import line, node
 from tests.view.scenario import ViewScenario
-
-CAMUNDA_8 = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-  xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="process" isExecutable="true">
-  <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="fill"/>
-  <userTask id="fill"><extensionElements>
-    <zeebe:userTask/><zeebe:formDefinition formId="check" bindingType="latest"/>
-  </extensionElements></userTask>
-</process></definitions>"""
+from tests.view.tasks.linked_form import CAMUNDA_8
 
 
 def camunda_7(binding):
@@ -83,6 +76,19 @@ def test_no_other_form_replaces_the_deleted_one_of_an_ended_task(model):
     forms.do(forms.engine.delete_resource, int(first))
 
     assert forms.shown is None
+
+
+@pytest.mark.parametrize("model", [camunda_7("deployment"), CAMUNDA_8], ids=["Camunda 7", "Camunda 8"])
+def test_an_ended_task_keeps_the_version_that_had_replaced_its_deleted_one(model):
+    forms = Forms(model)
+    (first,) = forms.titles
+    forms.deploy("second")
+    forms.do(forms.engine.delete_resource, int(first))
+    forms.complete_task()
+
+    forms.deploy("third")
+
+    assert forms.shown == "second"
 
 
 def test_a_form_from_a_snapshot_does_not_change_an_ended_task():

@@ -106,6 +106,21 @@ def test_a_draft_leaves_out_what_a_changed_form_does_not_take(office, key, monke
     assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == expected
 
 
+def test_the_rows_of_a_draft_lose_only_the_column_that_was_removed(office, key, monkeypatch):
+    def use_columns(*columns):
+        rows = {"type": "dynamiclist", "path": "items", "isRepeating": True, "components": columns}
+        monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": [rows]}))
+
+    use_columns(AMOUNT, {"type": "textfield", "key": "note"})
+    office.act(ADA, "PUT", f"tasks/{key}/draft", form_data='{"items": [{"amount": 1, "note": "a"}, {"amount": 2}]}')
+
+    use_columns(AMOUNT)
+
+    assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == {
+        "items": [{"amount": 1}, {"amount": 2}]
+    }
+
+
 def test_a_task_has_a_limited_number_of_comments(office, key):
     statuses = [office.comment(BEN, key, str(it)).status for it in range(MAX_COMMENTS)]
     assert statuses[-2:] == [200, 409]

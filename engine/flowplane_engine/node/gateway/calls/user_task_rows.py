@@ -6,8 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.core.flow.bindings import choose_form
-from flowplane_engine.core.tasks.camunda7_forms import find_latest_form
+from flowplane_engine.core.tasks.forms import find_form
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.values import own_json
@@ -87,17 +86,8 @@ class UserTaskRow(Mapping[str, Any]):
 
     @property
     def form(self) -> AddForm | None:
-        """The version of the form that the task began with. A form that was deployed later is found too.
-
-        With the binding `latest`, a task of a Camunda 7 model shows each later version, as it does in Camunda 7.
-        """
-        if latest := find_latest_form(self._state, self.job):
-            return latest
-        form = self._state.resources.forms.get(read_attribute(self.headers, "formKey") or "")
-        definition = self.job.owner.element.job
-        if form is None and definition:
-            return choose_form(self._state, self.job.process, definition.form_id, definition.form_binding)
-        return form
+        """The version of its linked form that the task shows."""
+        return find_form(self._state, self.job, self.headers)
 
     def __getitem__(self, name: str) -> Any:
         return (_MEMBERS.get(name) or _FOR_FILTERS[name])(self)

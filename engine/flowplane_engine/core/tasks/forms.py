@@ -1,4 +1,8 @@
-"""Changes the form of an open Camunda 7 user task, because Camunda 7 reads it from the model for each request."""
+"""Decides which linked form an open user task has.
+
+A task keeps the version that it began with. Camunda 7 reads the form from the model for each request, so the form of
+its tasks can change.
+"""
 
 from __future__ import annotations
 
@@ -6,8 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.flow.bindings import choose_task_form
+from flowplane_engine.core.flow.bindings import choose_form, choose_task_form
 from flowplane_engine.core.records.events import JobHeadersChanged
+from flowplane_engine.core.state.formats import CONDITIONS_FORMAT
 from flowplane_engine.core.tasks.user_tasks import decode_headers, evaluate_attributes
 from flowplane_engine.core.variables.juel_host import JuelHost
 from flowplane_engine.languages.bpmn.reading.activities import EXTERNAL_FORM_HEADER, FORM_KEY_HEADER
@@ -24,21 +29,33 @@ if TYPE_CHECKING:
 _FORM_HEADERS: Final = (FORM_KEY_HEADER, EXTERNAL_FORM_HEADER)
 
 
-def find_latest_form(state: State, task: Job) -> AddForm | None:
-    """Return the latest version of the form, if this is a Camunda 7 task with the binding `latest`."""
+def find_form(state: State, task: Job, headers: dict[str, str]) -> AddForm | None:
+    """Return the version that a task shows now. If the one in its headers is missing, its binding chooses again."""
+    kept = state.resources.forms.get(headers.get(FORM_KEY_HEADER, ""))
     definition = task.owner.element.job
-    if not task.process.is_camunda7 or definition is None or definition.form_binding is not None:
-        return None
-    return state.resources.latest_forms.get(definition.form_id)
+    if definition is None or not definition.form_id:
+        return kept
+    follows_latest = task.process.is_camunda7 and definition.form_binding is None
+    if kept is None or follows_latest:
+        return choose_form(state, task.process, definition.form_id, definition.form_binding)
+    return kept
 
 
-def record_latest_form(tokens: Tokens, task: Job) -> None:
+def record_form(tokens: Tokens, task: Job) -> None:
     """Record the version with which a task is completed, so that the history shows the form that was filled in."""
-    if (form := find_latest_form(tokens.state, task)) is None:
-        return
+    if change := _plan_record(tokens.state, task):
+        tokens.emit(change)
+
+
+def _plan_record(state: State, task: Job) -> JobHeadersChanged | None:
+    definition = task.owner.element.job
+    if definition is None or not definition.form_id or state.format < CONDITIONS_FORMAT:
+        return None
     headers = decode_headers(task.headers)
-    if headers.get(FORM_KEY_HEADER) != str(form.key):
-        tokens.emit(JobHeadersChanged(task.key, msgspec.json.encode(headers | {FORM_KEY_HEADER: str(form.key)})))
+    form = find_form(state, task, headers)
+    if form is None or headers.get(FORM_KEY_HEADER) == str(form.key):
+        return None
+    return JobHeadersChanged(task.key, msgspec.json.encode(headers | {FORM_KEY_HEADER: str(form.key)}))
 
 
 def plan_migrated_form(tokens: Tokens, task: Job, target: Element, variables: bytes) -> JobHeadersChanged | None:
@@ -47,8 +64,11 @@ def plan_migrated_form(tokens: Tokens, task: Job, target: Element, variables: by
     Raises `EvaluationError` or `CannotContinue`.
     """
     source = task.owner.element.job
-    if not target.process.is_camunda7 or source is None or target.job is None:
+    if source is None or target.job is None:
         return None
+    if not target.process.is_camunda7:
+        # The task keeps the version that it shows now.
+        return _plan_record(tokens.state, task) if task.process.is_camunda7 else None
     # An unchanged expression is not evaluated again, so that it cannot refuse the migration.
     if _is_computed(target.job) and _describe_form(source) == _describe_form(target.job):
         return None
