@@ -189,7 +189,10 @@ def test_a_suspension_wins_over_a_wake(sleeper):
 
         assert sleeper.change("suspend") == "succeeded"
 
-    assert (sleeper.replicas, sleeper.wake_at, sleeper.has_pod) == (0, None, False)
+    # Kubernetes still lists a pod for a moment after its container has ended.
+    phases = {pod["status"]["phase"] for pod in sleeper.namespace.get("pods")["items"]}
+    assert phases <= {"Succeeded", "Failed"}
+    assert (sleeper.replicas, sleeper.wake_at) == (0, None)
     assert sleeper.change("resume") == "succeeded"
 
 
