@@ -139,6 +139,8 @@ class Jobs:
         can_hold = not job.kind and not is_special_task and local_variables == NO_VARIABLES
         if not self._late.check_completion(job, variables, can_hold=can_hold):
             return False
+        if job.key in self._state.user_tasks:
+            record_form(self._tokens, job)
         self._tokens.emit(WaitEnded(job.key))
         self._turns.ends.hold(job.owner, variables)
         return True

@@ -8,7 +8,7 @@ import pytest
 from flowplane_engine.core.engine import CommandRejected, DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from flowplane_engine.core.records.events import LoansSettled
+from flowplane_engine.core.records.events import JobHeadersChanged, LoansSettled
 from flowplane_engine.core.state import untimed_changes
 from flowplane_engine.core.tables.instances import Incident, Job
 from tests.core.paging import Stores, page_out
@@ -500,6 +500,31 @@ def test_a_held_result_goes_before_a_later_deadline_that_is_released():
     cluster.run(2)
 
     assert cluster.path == ["start", "remind", "check", "end", "work", "process"]
+
+
+def deploy_form(cluster, title):
+    cluster.do(HOME, "deploy", [("check.form", json.dumps({"id": "check", "title": title}).encode())])
+    cluster.settle()
+    return cluster.leaders[HOME].state.resources.latest_forms["check"].key
+
+
+def test_a_held_result_records_the_form_that_had_replaced_a_deleted_one():
+    task = b.user_task("work", native=True, form={"formId": "check"})
+    cluster = Outages(model(task, _STOP, _DECIDING, ["check", b.flow("no"), b.end()]))
+    first = deploy_form(cluster, "first")
+    cluster.start(AWAY, {"id": KEY})
+    second = deploy_form(cluster, "second")
+    cluster.do(HOME, "delete_resource", first)
+    cluster.run(2)
+    cluster.down = {HOME}
+    cluster.run(30)
+    leader = cluster.leaders[AWAY]
+    (task_key,) = leader.state.user_tasks
+
+    leader.complete_user_task(task_key, b'{"paid": true}')
+
+    (change,) = (event for event in leader.take_events() if isinstance(event, JobHeadersChanged))
+    assert json.loads(change.headers)["io.camunda.zeebe:formKey"] == str(second)
 
 
 @pytest.mark.parametrize(("name", "reason"), [("a deadline of the scope", "missed"), ("reminders", "Try again")])
