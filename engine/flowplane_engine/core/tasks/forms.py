@@ -6,7 +6,7 @@ its tasks can change.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -15,18 +15,20 @@ from flowplane_engine.core.records.events import JobHeadersChanged
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT
 from flowplane_engine.core.tasks.user_tasks import decode_headers, evaluate_attributes
 from flowplane_engine.core.variables.juel_host import JuelHost
-from flowplane_engine.languages.bpmn.reading.activities import EXTERNAL_FORM_HEADER, FORM_KEY_HEADER
+from flowplane_engine.languages.bpmn.form_settings import (
+    FORM_HEADERS,
+    computes_form,
+    has_same_form,
+    select_form_headers,
+)
+from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import AddForm
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import Job
-    from flowplane_engine.languages.bpmn import graph
     from flowplane_engine.languages.bpmn.graph import Element
-    from flowplane_engine.languages.feel import Expression
-
-_FORM_HEADERS: Final = (FORM_KEY_HEADER, EXTERNAL_FORM_HEADER)
 
 
 def find_form(state: State, task: Job, headers: dict[str, str]) -> AddForm | None:
@@ -70,36 +72,16 @@ def plan_migrated_form(tokens: Tokens, task: Job, target: Element, variables: by
         # The task keeps the version that it shows now.
         return _plan_record(tokens.state, task) if task.process.is_camunda7 else None
     # An unchanged expression is not evaluated again, so that it cannot refuse the migration.
-    if _is_computed(target.job) and _describe_form(source) == _describe_form(target.job):
+    if computes_form(target.job) and has_same_form(source, target.job):
         return None
     context = tokens.context_of(task.owner, target.process)
     assert isinstance(context.host, JuelHost)
     context.host.assume(variables)
     before = decode_headers(task.headers)
-    after = {name: text for name, text in before.items() if name not in _FORM_HEADERS}
-    after |= decode_headers(evaluate_attributes(_select_form_headers(target.job), context))
+    after = {name: text for name, text in before.items() if name not in FORM_HEADERS}
+    after |= decode_headers(evaluate_attributes(select_form_headers(target.job), context))
     if target.job.form_id and (form := choose_task_form(tokens.state, target, context)):
         after[FORM_KEY_HEADER] = str(form.key)
     if after == before:
         return None
     return JobHeadersChanged(task.key, msgspec.json.encode(after))
-
-
-def _select_form_headers(job: graph.Job) -> dict[str, Expression]:
-    return {name: value for name, value in job.computed_headers.items() if name in _FORM_HEADERS}
-
-
-def _list_expressions(job: graph.Job) -> list[Expression]:
-    expressions = list(_select_form_headers(job).values())
-    if job.form_binding and job.form_binding.selector:
-        expressions.append(job.form_binding.selector)
-    return expressions
-
-
-def _is_computed(job: graph.Job) -> bool:
-    return not all(expression.is_constant for expression in _list_expressions(job))
-
-
-def _describe_form(job: graph.Job) -> list[str]:
-    """Return the settings that choose a task's form, in a shape that two versions can compare."""
-    return [job.form_id, *(expression.text for expression in _list_expressions(job))]

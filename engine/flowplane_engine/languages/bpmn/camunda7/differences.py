@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.languages.bpmn.form_settings import computes_form
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
-from flowplane_engine.languages.bpmn.reading.activities import EXTERNAL_FORM_HEADER, NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
@@ -70,11 +71,7 @@ def _describe_bindings(element: Element) -> Iterator[str]:
 
 
 def _describe_form(element: Element) -> Iterator[str]:
-    if (job := element.job) is None:
-        return
-    number = job.form_binding.selector if job.form_binding else None
-    key = job.computed_headers.get(EXTERNAL_FORM_HEADER)
-    if any(expression is not None and not expression.is_constant for expression in (number, key)):
+    if element.job is not None and computes_form(element.job):
         yield (
             "computes its form once, when the task is created. Camunda 7 computes it for each request, "
             "which matters if its variables change meanwhile"
