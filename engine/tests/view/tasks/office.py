@@ -39,6 +39,7 @@ class Office(ViewScenario):
     def __init__(self):
         super().__init__(MODEL)
         self.view.node = NodeClient(self.send)
+        self.form_kind = "embedded"
 
     async def send(self, command):
         call = WorkFor.FromString(command.body)
@@ -47,7 +48,7 @@ class Office(ViewScenario):
         except CommandRejected as rejection:
             return refuse(rejection)
         if command.path == READ_PATH:
-            content = TaskContent(ModelForm("embedded", "own", SCHEMA), visible_json(task.owner), 0, "process")
+            content = TaskContent(ModelForm(self.form_kind, "own", SCHEMA), visible_json(task.owner), 0, "process")
             return Response(200, msgspec.msgpack.encode(content))
         self.do(self.engine.work_on_task, call.key, call.work)
         return Response(200, b"{}")

@@ -81,6 +81,16 @@ def test_a_refused_draft_leaves_the_kept_one(office, key, caller, body, reason):
     assert stored(office) == ["First", ENTRIES]
 
 
+def test_a_draft_is_refused_while_its_form_is_missing(office, key):
+    office.form_kind = "missing"
+
+    answer = office.act(ADA, "PUT", f"tasks/{key}/draft", form_data='{"amount": 13}')
+
+    assert answer.status == 409
+    assert "not deployed" in answer.detail
+    assert stored(office) == ["First", ENTRIES]
+
+
 CITY = {"type": "textfield", "key": "address.city"}
 STREET = {"type": "textfield", "key": "address.street"}
 AMOUNT = {"type": "number", "key": "amount"}
