@@ -19,7 +19,7 @@ from provisioning.errors import NoView
 from provisioning.models import Cluster
 from provisioning.workflows.calls import make_task_mover
 from provisioning.workflows.left_settings import find_settings, settle_setting
-from provisioning.workflows.task_moves import TaskMover
+from provisioning.workflows.task_moves import TaskMover, name_timeline
 from provisioning.workflows.task_people import check_assignee, placeholder_of
 from tenants import audit
 from tenants.actor import Actor
@@ -33,7 +33,7 @@ from tenants.services.webhooks.subscriptions import delete_webhook
 
 MAX_COUNTED = 500
 _SECONDS = 15
-# A settled cluster can get new tasks or be restored, so a later request does not rely on what an earlier one found.
+# A model can go on naming the person, so a much later request does not rely on what an earlier one found.
 _MAX_ROUND = timedelta(minutes=30)
 _UNFINISHED = "Some tasks are not moved yet. Send the request again."
 _NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
@@ -130,21 +130,23 @@ def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: M
     """Return what remains in the clusters, and note the progress if they need more than one request."""
     deadline = time.monotonic() + _SECONDS
     since = timezone.now()
-    settled_ids = []
+    settled: set[str] = set()
     if departure.settling_since and since - departure.settling_since < _MAX_ROUND:
         since = departure.settling_since
-        settled_ids = list(departure.settled_cluster_ids)
+        settled = set(departure.settled_in)
     left: list[Leftover] = []
-    for row in _list_clusters(actor).exclude(pk__in=settled_ids):
+    for row in _list_clusters(actor):
+        if name_timeline(row) in settled:
+            continue
         if found := list(_visit_cluster(actor, row, departure, successor, heir, deadline)):
             left += found
         else:
-            settled_ids.append(row.pk)
+            settled.add(name_timeline(row))
     stored = Departure.objects.filter(pk=departure.pk)
     if time.monotonic() < deadline:
-        stored.update(settled_cluster_ids=[], settling_since=None)
+        stored.update(settled_in=[], settling_since=None)
     else:
-        stored.update(settled_cluster_ids=settled_ids, settling_since=since)
+        stored.update(settled_in=sorted(settled), settling_since=since)
     return left
 
 

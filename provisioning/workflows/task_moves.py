@@ -77,8 +77,7 @@ class TaskMover:
 
     def clear(self, rows: Sequence[FormerAddress]) -> list[FormerAddress]:
         """Take the earlier holders' tasks from reused addresses. Return the rows for which that is unfinished."""
-        # A restore begins a new timeline, and brings the old assignees back.
-        place = f"{self.cluster.pk}/{self.cluster.timeline}"
+        place = name_timeline(self.cluster)
         unfinished: list[FormerAddress] = []
         cleared = []
         for row in rows:
@@ -98,6 +97,11 @@ class TaskMover:
         )
         FormerAddress.objects.filter(pk__in=cleared).update(cleared_in=appended)
         return unfinished
+
+
+def name_timeline(cluster: Cluster) -> str:
+    """Return "CLUSTER/TIMELINE". A restore begins a new timeline, and brings the old assignees back."""
+    return f"{cluster.pk}/{cluster.timeline}"
 
 
 def _created_before(tasks: Iterator[Json], moment: datetime | None) -> Iterator[Json]:

@@ -12,8 +12,8 @@ class Migration(migrations.Migration):
     operations = [
         migrations.AddField(
             model_name="departure",
-            name="settled_cluster_ids",
-            field=ArrayField(base_field=models.UUIDField(), db_default=[], default=list, size=None),
+            name="settled_in",
+            field=ArrayField(base_field=models.CharField(max_length=48), db_default=[], default=list, size=None),
         ),
         migrations.AddField(model_name="departure", name="settling_since", field=models.DateTimeField(null=True)),
     ]

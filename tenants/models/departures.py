@@ -23,8 +23,8 @@ class Departure(OwnedByOrganization):
     item_ids = ArrayField(models.UUIDField(), default=list)
     # Likewise the random ids of exports, webhooks, sources and sender keys, which the clusters store.
     setting_ids = ArrayField(models.CharField(max_length=19), default=list, db_default=[])
-    # The clusters that a settlement had finished when it ran out of time. The next request continues with the others.
-    settled_cluster_ids = ArrayField(models.UUIDField(), default=list, db_default=[])
+    # Each "CLUSTER/TIMELINE" that a settlement had finished when it ran out of time. The next request does the others.
+    settled_in = ArrayField(models.CharField(max_length=48), default=list, db_default=[])
     settling_since = models.DateTimeField(null=True)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 

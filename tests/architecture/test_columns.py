@@ -85,7 +85,7 @@ REASONS = {
     "tenants.Departure.email": "a former member's address",
     "tenants.Departure.item_ids": "ids of our own credentials, webhooks and tokens",
     "tenants.Departure.setting_ids": "random ids that views have made, copied from the audit trail",
-    "tenants.Departure.settled_cluster_ids": "ids of our own clusters",
+    "tenants.Departure.settled_in": "ids and timelines of our own clusters, whether or not they had tasks",
     "tenants.FormerAddress.address": "a member's former address",
     "tenants.FormerAddress.reason": "one of our own values",
     "tenants.FormerAddress.external_id": "from the directory",

@@ -171,6 +171,17 @@ def test_a_later_settlement_asks_all_clusters_again(alice, api, leaver):
     assert len(later.json()["leftovers"]) == 1
 
 
+@pytest.mark.usefixtures("slow_clusters")
+def test_a_settlement_asks_a_restored_cluster_again(alice, api, leaver):
+    api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+    Cluster.objects.update(timeline=1)
+
+    second = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+
+    assert len(second.json()["leftovers"]) == 1
+    assert Departure.objects.exists()
+
+
 def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
     Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
     options = {"format": "json", "headers": {"Idempotency-Key": "first"}}
