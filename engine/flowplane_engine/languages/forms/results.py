@@ -22,6 +22,7 @@ _NO_VARIABLE: Final = re.compile(r'(\.\.|`[^`]*`)|"(?:[^"\\]|\\.)*+"?|\.\s*\w+|/
 _WHOLE_DATA: Final = re.compile(r"\b_?(?:this|parent)_?\b")
 _split = msgspec.json.Decoder(dict[str, Raw]).decode
 _split_list = msgspec.json.Decoder(list[Raw]).decode
+_split_rows = msgspec.json.Decoder(list[dict[str, Raw]]).decode
 
 
 class NotInForm(ValueError):
@@ -116,9 +117,11 @@ def _select_accepted(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw])
             _merge(member, before, value, name)
         except (NotInForm, msgspec.MsgspecError):
             # The other fields of a list or a group keep their entries.
-            if member.is_list and bytes(value).startswith(b"["):
-                accepted[name] = Raw(msgspec.json.encode(_select_accepted_rows(member, before, value)))
-            elif member.members and not member.is_list and bytes(value).startswith(b"{"):
+            if member.is_list:
+                with suppress(msgspec.ValidationError):
+                    rows = _select_accepted_rows(member, before, _split_rows(value))
+                    accepted[name] = Raw(msgspec.json.encode(rows))
+            elif member.members and bytes(value).startswith(b"{"):
                 inside = _select_accepted(member, _read_members(before), _split(value))
                 accepted[name] = Raw(msgspec.json.encode(inside))
         else:
@@ -126,17 +129,37 @@ def _select_accepted(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw])
     return accepted
 
 
-def _select_accepted_rows(slot: _Slot, stored: Raw, given: Raw) -> list[dict[str, Raw]]:
-    stored_rows = dict(enumerate(_split_list(stored) if bytes(stored).startswith(b"[") else ()))
-    rows = []
-    for index, row in enumerate(map(_read_members, _split_list(given))):
-        place = msgspec.json.decode(row[_ROW]) if _ROW in row else index
-        before = stored_rows.get(place, _NULL) if isinstance(place, int) else _NULL
-        accepted = _select_accepted(slot, _read_members(before), row)
-        if _ROW in row:
-            accepted[_ROW] = row[_ROW]
-        rows.append(accepted)
-    return rows
+def _select_accepted_rows(slot: _Slot, stored: Raw, given: list[dict[str, Raw]]) -> list[dict[str, object]]:
+    """Return rows that `_merge_rows` takes, although the form or the stored list has changed since they were typed."""
+    stored_rows = _read_rows(stored)
+    is_fixed = _is_list(stored) and not slot.may_resize
+    left = dict(enumerate(stored_rows))
+    rows: list[dict[str, object]] = []
+    for index, row in enumerate(given):
+        place = _pop_place(row, index, len(stored_rows))
+        if place is None and not is_fixed:
+            rows.append({_ROW: None, **_select_accepted(slot, {}, row)})
+        elif isinstance(place, int) and place in left:
+            rows.append({_ROW: place, **_select_accepted(slot, _read_members(left.pop(place)), row)})
+    if not is_fixed:
+        return rows
+    by_place = {row[_ROW]: row for row in rows}
+    return [by_place.get(place, {_ROW: place}) for place in range(len(stored_rows))]
+
+
+def _is_list(value: Raw) -> bool:
+    return bytes(value).startswith(b"[")
+
+
+def _read_rows(value: Raw) -> list[Raw]:
+    return _split_list(value) if _is_list(value) else []
+
+
+def _pop_place(row: dict[str, Raw], index: int, stored_count: int) -> object:
+    """Remove a row's mark, and return the place that the row had in the stored list, or None for a new row."""
+    if _ROW in row:
+        return msgspec.json.decode(row.pop(_ROW))
+    return index if index < stored_count else None
 
 
 def _read_members(value: Raw) -> dict[str, Raw]:
@@ -169,16 +192,15 @@ def _merge_object(slot: _Slot, stored: Raw, given: dict[str, Raw], path: str) ->
 
 
 def _merge_rows(slot: _Slot, stored: Raw, given: Raw, path: str) -> object:
-    is_stored = bytes(stored).startswith(b"[")
-    left = dict(enumerate(_split_list(stored) if is_stored else ()))
+    left = dict(enumerate(_read_rows(stored)))
     count, rows = len(left), []
-    for index, row in enumerate(map(_split, _split_list(given))):
-        place = msgspec.json.decode(row.pop(_ROW)) if _ROW in row else index if index < count else None
+    for index, row in enumerate(_split_rows(given)):
+        place = _pop_place(row, index, count)
         if place is not None and (not isinstance(place, int) or place not in left):
             raise NotInForm(
                 f"The list {path!r} has no row {str(place)[:20]}. It may have changed: load the form again."
             )
         rows.append(_merge_object(slot, _NULL if place is None else left.pop(place), row, path))
-    if is_stored and not slot.may_resize and (left or len(rows) != count):
+    if _is_list(stored) and not slot.may_resize and (left or len(rows) != count):
         raise NotInForm(f"The form cannot add or remove rows of {path!r}.")
     return rows

@@ -73,3 +73,22 @@ def test_a_form_shows_only_the_variables_that_it_uses():
 def test_a_member_or_a_string_is_no_variable(text, used):
     form = FormFields(json.dumps({"components": [{"type": "text", "text": text}]}))
     assert list(json.loads(form.select_used(b'{"a":1,"b":2,"c":3,"x.y":4}'))) == used
+
+
+@pytest.mark.parametrize(
+    ("draft", "written"),
+    [
+        ({"fixed": [{"$row": 0, "count": 1}, {"$row": 1}, {"$row": None}]}, {"fixed": [{"count": 1}, {"count": 8}]}),
+        ({"fixed": [{"$row": 1, "count": 1}]}, {"fixed": [{"count": 7}, {"count": 1}]}),
+        ({"lines": [{"$row": 1, "count": 1}, {"$row": 0, "count": 2}]}, {"lines": [{"count": 2}]}),
+        ({"lines": [{"count": 1}, {"count": 2, "gone": 3}]}, {"lines": [{"count": 1}, {"count": 2}]}),
+        ({"lines": ["a", "b"]}, {}),
+    ],
+    ids=["a row too many", "a row too few", "its stored row is gone", "a column is gone", "no rows"],
+)
+def test_what_remains_of_a_drafts_list_can_be_submitted(draft, written):
+    stored = b'{"fixed": [{"count": 7}, {"count": 8}], "lines": [{"count": 9}]}'
+
+    remaining = FORM.select_accepted(stored, json.dumps(draft).encode())
+
+    assert json.loads(FORM.merge(stored, remaining)) == written

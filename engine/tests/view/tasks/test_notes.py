@@ -127,7 +127,7 @@ def test_the_rows_of_a_draft_lose_only_the_column_that_was_removed(office, key, 
     use_columns(AMOUNT)
 
     assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == {
-        "items": [{"amount": 1}, {"amount": 2}]
+        "items": [{"$row": None, "amount": 1}, {"$row": None, "amount": 2}]
     }
 
 
