@@ -432,8 +432,13 @@ class Cluster(OwnedByOrganization):
     @property
     def requires_data(self) -> bool:
         """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
+        return self.was_healthy and not self.is_replacing_data
+
+    @property
+    def is_replacing_data(self) -> bool:
+        """Whether a restore or a recovery has begun its `timeline`, but the engine may still serve the earlier one."""
         is_restoring = self.is_rolling_out and self.previous_release_id is None
-        return self.was_healthy and not is_restoring and not self.is_recovering
+        return is_restoring or self.is_recovering
 
     @property
     def sleep_obstacle(self) -> str:

@@ -38,6 +38,7 @@ _MAX_ROUND = timedelta(minutes=30)
 _UNFINISHED = "Some tasks are not moved yet. Send the request again."
 _NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
 _NO_TIME = "There was no time left to ask this cluster. Try again."
+_RESTORING = "This cluster is being restored, which can bring the person’s tasks back. Try again afterwards."
 # Each kind of item, with the permissions to see it and to decide on it.
 _RIGHTS = {
     "api_credential": (Permission.CREDENTIALS_READ, Permission.API_CREDENTIALS_WRITE),
@@ -155,6 +156,9 @@ def _visit_cluster(
 ) -> Iterator[Leftover]:
     """Yield what remains or may remain in a cluster. Without a `successor`, change nothing."""
     name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+    if row.is_replacing_data:
+        yield Leftover("tasks", row.pk, name, problem=_RESTORING)
+        return
     if departure.setting_ids:
         unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)
         if time.monotonic() < deadline:

@@ -89,6 +89,8 @@ class TaskMover:
                 cleared.append(row.pk)
             else:
                 unfinished.append(row)
+        if self.cluster.is_replacing_data:
+            return unfinished
         appended = Func(
             F("cleared_in"),
             Value(place),

@@ -182,6 +182,31 @@ def test_a_settlement_asks_a_restored_cluster_again(alice, api, leaver):
     assert Departure.objects.exists()
 
 
+def test_a_departure_stays_open_while_a_cluster_is_being_restored(alice, api, leaver):
+    Cluster.objects.update(timeline=1, is_rolling_out=True)
+
+    response = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+
+    (leftover,) = response.json()["leftovers"]
+    assert "being restored" in leftover["problem"]
+    assert Departure.objects.exists()
+
+
+def test_the_next_holder_who_looks_during_a_restore_gets_no_restored_task(
+    directory, old, leaver, tasks_of, view_engine
+):
+    _, task = leaver
+    directory.add(old)
+    Cluster.objects.update(timeline=1, is_rolling_out=True)
+    tasks_of(old)
+
+    # The restored data has the task's earlier assignee.
+    view_engine.command(f"user-tasks/{task}/assignment", {"assignee": old, "allowOverride": True})
+    Cluster.objects.update(is_rolling_out=False)
+
+    assert tasks_of(old) == set()
+
+
 def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
     Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
     options = {"format": "json", "headers": {"Idempotency-Key": "first"}}
