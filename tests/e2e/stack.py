@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 from base64 import b32decode
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -30,6 +30,7 @@ from embedded.machine import Machine, prepare_machine, wait_for_web
 from embedded.processes import OsProcess, user_arguments
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
+from tests.waiting import wait_until
 from tools.scratch import engine_ports, free_ports, temporary_home
 from tools.testbench import copy_migrated_database
 
@@ -299,6 +300,11 @@ def topology(variables: Mapping[str, str], token: str, *, seconds: float = 15.0)
         stub = gateway_pb2_grpc.GatewayStub(channel)
         metadata = (("authorization", f"Bearer {token}"),) if token else ()
         return stub.Topology(gateway_pb2.TopologyRequest(), metadata=metadata, timeout=seconds)
+
+
+def eventually(condition: Callable[[], Any], what: str) -> Any:
+    """Wait with the timeout and the pauses that suit a whole installation."""
+    return wait_until(condition, what, seconds=TIMEOUT_SECONDS, min_pause=POLL_SECONDS)
 
 
 def is_alive(pid: int) -> bool:

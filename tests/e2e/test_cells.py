@@ -10,7 +10,6 @@ from uuid import UUID
 import pytest
 
 from embedded.errors import SetupError
-from embedded.http_client import wait_for
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
@@ -18,7 +17,7 @@ from tests.e2e import canaries
 from tests.e2e.bills import invoice_now
 from tests.e2e.clusters import LATER_RELEASES, connect, mark_time, processes_of, running_cluster, with_size
 from tests.e2e.conftest import later_releases
-from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
+from tests.e2e.stack import eventually
 from tests.e2e.two_regions import two_regions
 from tests.engine_releases import LATER_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
@@ -71,10 +70,6 @@ def engine(fleet, cluster):
     with connect(fleet, cluster) as client:
         client.create = create
         yield client
-
-
-def eventually(condition, what):
-    return wait_for(lambda: condition() or None, seconds=TIMEOUT_SECONDS, what=what, min_pause=POLL_SECONDS)
 
 
 def read_view(cluster, path):

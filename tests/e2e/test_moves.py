@@ -9,12 +9,11 @@ from uuid import UUID
 import pytest
 
 from embedded.errors import SetupError
-from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.record import find_running, read_exit_status
 from provisioning.services.moves.requests import MOVE_STEPS
 from tests.e2e.clusters import running_cluster, with_size
-from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
+from tests.e2e.stack import TIMEOUT_SECONDS, eventually
 from tests.e2e.traffic import Traffic
 from tests.e2e.two_regions import two_regions
 from tests.provisioning.backends.ledger import Ledger, retried
@@ -29,10 +28,6 @@ REPLACED_EXIT = 15
 def fleet():
     with two_regions() as stack:
         yield stack
-
-
-def eventually(condition, what):
-    return wait_for(lambda: condition() or None, seconds=TIMEOUT_SECONDS, what=what, min_pause=POLL_SECONDS)
 
 
 def folder_in(fleet, slug, cluster):

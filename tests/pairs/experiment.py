@@ -26,6 +26,7 @@ from tests.pairs.judge import ALERT_LAG_SECONDS, DOWN_ALERT, check_last_report
 from tests.pairs.load import find_instances, measure_acceptance, under_load
 from tests.provisioning.backends.ledger import retried
 from tests.provisioning.backends.tokens import EngineClient
+from tools.waiting import wait_until
 
 OPERATIONS = ("upgrade", "resize", "growth", "restore", "move", "backup", "deletion")
 # A growth is left out, because it begins with a single node.
@@ -376,7 +377,4 @@ class Experiment:
 
 def _wait_until(condition: Callable[[], object], what: str) -> None:
     """Poll often and evenly, because a step may last less than a second."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"{what} did not arrive."
-        time.sleep(0.1)
+    wait_until(condition, what, seconds=TIMEOUT_SECONDS, every=0.1, error=AssertionError)
