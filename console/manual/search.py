@@ -42,6 +42,8 @@ _SECONDARY_WEIGHT = 0.6
 # What readers type, and what the manual calls it.
 _SYNONYMS = {
     "2fa": "second factor",
+    "activity": "audit",
+    "colleague": "member",
     "cost": "price",
     "deputy": "substitute",
     "email": "mail",
@@ -50,6 +52,8 @@ _SYNONYMS = {
     "gdpr": "erasure",
     "login": "sign in",
     "mfa": "second factor",
+    "platform": "flowplane",
+    "spending": "budget",
     "sso": "company sign in",
     "vacation": "holiday",
 }
