@@ -168,7 +168,7 @@ def _read_members(value: Raw) -> dict[str, Raw]:
 
 def _merge_members(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw], above: str) -> dict[str, object]:
     if unknown := given.keys() - slot.members.keys():
-        raise NotInForm(f"The form has no field {above + min(unknown)[:100]!r}.")
+        raise NotInForm(f"The form has no field {above + min(unknown)[:100]!r}. It may have changed: load it again.")
     return {name: _merge(slot.members[name], stored.get(name, _NULL), it, above + name) for name, it in given.items()}
 
 

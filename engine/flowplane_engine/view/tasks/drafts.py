@@ -46,6 +46,7 @@ class TaskDraft(Authored):
 
     form_data: str
     revision: str
+    is_partial: Annotated[bool, about("Entries are left out, because the form or its variables have changed.")]
 
 
 @route("PUT", "tasks/{task_key}/draft")
@@ -80,8 +81,8 @@ def read_draft(request: ViewRequest, task: TaskContent) -> TaskDraft | None:
     """Return the draft of the task in the path, as far as its form takes it. The form may have changed meanwhile."""
     if (kept := _find(request)) is None:
         return None
-    entries = FormFields(task.form.schema).select_accepted(task.variables, kept.text.encode())
-    return {**_describe(request, kept), "form_data": entries.decode()}
+    entries = FormFields(task.form.schema).select_accepted(task.variables, kept.text.encode()).decode()
+    return {**_describe(request, kept), "form_data": entries, "is_partial": entries != kept.text}
 
 
 def _find(request: ViewRequest) -> Note | None:
@@ -99,4 +100,5 @@ def _name_revision(note: Note) -> str:
 
 
 def _describe(request: ViewRequest, note: Note) -> TaskDraft:
-    return {**describe_author(request, note), "form_data": note.text, "revision": _name_revision(note)}
+    revision = _name_revision(note)
+    return {**describe_author(request, note), "form_data": note.text, "revision": revision, "is_partial": False}

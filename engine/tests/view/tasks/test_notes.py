@@ -47,6 +47,7 @@ def test_the_next_assignee_gets_the_comments_and_the_entries(office, key):
     form = json.loads(office.act(CY, "GET", f"tasks/{key}/form").body)
     assert [it["text"] for it in form["comments"]] == ["First", "Yours"]
     assert form["draft"]["form_data"] == ENTRIES
+    assert not form["draft"]["is_partial"]
     assert form["draft"]["actor_id"] == ADA.address
     assert [it["name"] for it in form["variables"]] == ["supplier"]
 
@@ -113,7 +114,9 @@ def test_a_draft_leaves_out_what_a_changed_form_does_not_take(office, key, monke
 
     monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": fields}))
 
-    assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == expected
+    draft = office.ask(f"tasks/{key}/form")["draft"]
+    assert json.loads(draft["form_data"]) == expected
+    assert draft["is_partial"]
 
 
 def test_the_rows_of_a_draft_lose_only_the_column_that_was_removed(office, key, monkeypatch):
