@@ -153,6 +153,7 @@ SENTENCES: dict[str, str] = {
     "invoice.held": "Held an incomplete draft invoice",
     "vat_id.checked": "Checked the VAT ID with VIES",
     "departure.item_handed_over": "Handed over a former member’s credential or webhook",
+    "departure.reopened": "Reopened a departure, because a restore may have brought the member’s tasks back",
     "departure.settled": "Handed over or revoked what a former member has left",
     "member.address_changed": "Changed a member’s e-mail address",
     "member.limits_changed": "Changed a member’s limits",

@@ -321,7 +321,7 @@ def _invitation_link(row: OutgoingMail) -> str | None:
 
 
 def _departure_page(row: OutgoingMail) -> str | None:
-    departure = Departure.objects.filter(pk=row.subject_id).first()
+    departure = Departure.objects.filter(pk=row.subject_id, settled_at=None).first()
     return _absolute(f"/departures/{departure.pk}?organization={departure.organization_id}") if departure else None
 
 

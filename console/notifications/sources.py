@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Any
 
 from django.db.models import QuerySet
+from django.db.models.functions import Coalesce
 from django.urls import reverse
 from django.utils import timezone
 from django.utils.timesince import timeuntil
@@ -106,12 +107,17 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
 
 
 def _query_last_departure(actor: Actor) -> QuerySet[Any]:
-    return departures_of(actor).filter(created_at__gt=timezone.now() - SHOWN_FOR).order_by("-created_at")[:1]
+    rows = departures_of(actor).alias(opened_at=Coalesce("reopened_at", "created_at"))
+    return rows.filter(opened_at__gt=timezone.now() - SHOWN_FOR).order_by("-opened_at")[:1]
 
 
 def _describe_departure(_actor: Actor, row: Any) -> Notification:
+    url = reverse("console:departures")
+    if row.reopened_at:
+        title, text = f"A restore may have given tasks back to {row.email}", "Settle the reopened departures again."
+        return Notification(f"departure/{row.pk}/{row.reopened_at}", title, "waits", url, text, row.reopened_at)
     title, text = f"{row.email} has left", "Hand over or revoke the tasks and credentials of former members."
-    return Notification(f"departure/{row.pk}", title, "waits", reverse("console:departures"), text, row.created_at)
+    return Notification(f"departure/{row.pk}", title, "waits", url, text, row.created_at)
 
 
 def _describe_blocked_growth(_actor: Actor, row: Any) -> Notification:

@@ -32,6 +32,7 @@ class DepartureShape(ResponseSchema):
     id = serializers.UUIDField(help_text="The id that the member had.")
     email = serializers.CharField()
     created_at = serializers.DateTimeField()
+    reopened_at = serializers.DateTimeField(allow_null=True, help_text="When a restore last undid its settlement.")
 
 
 class LeftoverShape(ResponseSchema):
@@ -68,7 +69,7 @@ class SettlementBody(StrictSerializer):
 
 
 class SettlementShape(ResponseSchema):
-    """What could not be settled. If there is nothing, the departure is gone."""
+    """What could not be settled. If there is nothing, the departure is no longer listed."""
 
     leftovers = LeftoverShape(many=True)
 

@@ -24,6 +24,7 @@ from provisioning.services.operation_progress import reopen_late, write_progress
 from provisioning.services.outcomes import ReconcileResult
 from provisioning.services.stores import backup_damage, locked_backups, restored_history
 from tenants import services as tenancy
+from tenants.services.departures import reopen_departures
 
 
 def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
@@ -109,6 +110,9 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
     if declaration_of(operation.kind).reads_backup and row.data_source_id is not None:
         backup_damage.record_restored(row.data_source_id)
+    has_older_data = declaration_of(operation.kind).reads_backup or operation.kind == OperationKind.RECOVER
+    if has_older_data and row.data_source is not None and row.drill_of_id is None:
+        reopen_departures(row.organization_id, row.data_source.taken_at)
     requested_disks.forget_requests(row, operation)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None

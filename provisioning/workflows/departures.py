@@ -11,6 +11,7 @@ from uuid import UUID
 
 from django.db import transaction
 from django.db.models import QuerySet
+from django.db.models.functions import Now
 from django.utils import timezone
 
 from common.errors import ControlPlaneError, InvalidRequest
@@ -103,7 +104,7 @@ def settle_departure(
     if left:
         stored.update(item_ids=[it.id for it in left if not it.is_in_cluster])
     else:
-        stored.delete()
+        stored.update(item_ids=[], settled_in=[], settling_since=None, settled_at=Now())
     return left
 
 

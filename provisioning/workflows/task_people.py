@@ -58,7 +58,7 @@ def check_assignee(actor: Actor, cluster_id: UUID, address: str, clear: Clear) -
     if member is None or address not in _find_addresses(actor.organization, member.user_id, clear)[0]:
         raise InvalidRequest("No member who can work on tasks has verified this e-mail address.", field="assignee")
     if not is_within(member.effective_limits, cluster_id):
-        raise InvalidRequest("This member’s limits do not include this cluster.", field="assignee")
+        raise InvalidRequest(f"The limits of {address} do not include this cluster.", field="assignee")
     return address
 
 

@@ -1,4 +1,4 @@
-"""Lets the settlement of a departure continue where an earlier request ran out of time."""
+"""Lets the settlement of a departure continue where an earlier request ran out of time, and a restore reopen it."""
 
 from __future__ import annotations
 
@@ -16,4 +16,6 @@ class Migration(migrations.Migration):
             field=ArrayField(base_field=models.CharField(max_length=48), db_default=[], default=list, size=None),
         ),
         migrations.AddField(model_name="departure", name="settling_since", field=models.DateTimeField(null=True)),
+        migrations.AddField(model_name="departure", name="settled_at", field=models.DateTimeField(null=True)),
+        migrations.AddField(model_name="departure", name="reopened_at", field=models.DateTimeField(null=True)),
     ]

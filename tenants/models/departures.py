@@ -15,7 +15,7 @@ from tenants.models.organizations import OwnedByOrganization
 
 
 class Departure(OwnedByOrganization):
-    """A former member whose tasks and credentials wait for an admin's decision. It has the membership's id."""
+    """A former member, on whose tasks and credentials an admin decides. It has the membership's id."""
 
     id = models.UUIDField(primary_key=True, editable=False)
     email = models.CharField(max_length=254)
@@ -26,6 +26,9 @@ class Departure(OwnedByOrganization):
     # Each "CLUSTER/TIMELINE" that a settlement had finished when it ran out of time. The next request does the others.
     settled_in = ArrayField(models.CharField(max_length=48), default=list, db_default=[])
     settling_since = models.DateTimeField(null=True)
+    # A settled departure is kept, because a restore of older data reopens it.
+    settled_at = models.DateTimeField(null=True)
+    reopened_at = models.DateTimeField(null=True)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
 

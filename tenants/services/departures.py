@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from datetime import datetime
 from uuid import UUID
 
 from django.db.models import Q, QuerySet
+from django.db.models.functions import Now
 
 from common.errors import NotFound
-from tenants.actor import Actor
+from tenants import audit
+from tenants.actor import SYSTEM, Actor
 from tenants.models import (
     AddressLoss,
     AuditEvent,
@@ -45,7 +48,19 @@ HANDED_OVER = "departure.item_handed_over"
 def departures_of(actor: Actor) -> QuerySet[Departure]:
     """Return the departures that no admin has settled. Raises `NotPermitted`."""
     actor.for_revoking().require(Permission.MEMBERS_WRITE)
-    return Departure.objects.for_organization(actor.organization)
+    return Departure.objects.for_organization(actor.organization).filter(settled_at=None)
+
+
+def settled_after(organization_id: UUID, moment: datetime) -> QuerySet[Departure]:
+    """Return the departures whose settlement is missing from a cluster's data of this time."""
+    return Departure.objects.for_organization(organization_id).filter(settled_at__gt=moment)
+
+
+def reopen_departures(organization_id: UUID, restored_time: datetime) -> None:
+    """Reopen the departures whose tasks and settings a restore may have brought back. Call it in a transaction."""
+    for departure in settled_after(organization_id, restored_time):
+        audit.record(SYSTEM, action="departure.reopened", target=departure, changes={"email": (None, departure.email)})
+    settled_after(organization_id, restored_time).update(settled_at=None, reopened_at=Now())
 
 
 def get_departure(actor: Actor, departure_id: UUID) -> Departure:

@@ -32,6 +32,8 @@ _KINDS = {
     "cluster_sender_key": "Sender key of a cluster",
     "cluster_settings": "Exports and webhooks of a cluster",
 }
+_NOBODY = "nobody"
+_RELEASED_TASKS = "A released task without other candidates waits in the list “All” until someone assigns it."
 
 
 class SettlementForm(forms.Form):
@@ -45,9 +47,13 @@ class SettlementForm(forms.Form):
 
     def __init__(self, data: Any, members: list[tuple[UUID, str]]) -> None:
         super().__init__(data)
-        choices = [("", "Nobody: release the tasks"), *members]
+        # Nothing is preselected, because a release cannot be undone.
+        choices = [("", "Choose…"), *members, (_NOBODY, "Nobody: release the tasks")]
         successor = forms.TypedChoiceField(
-            label="Successor", choices=choices, coerce=UUID, empty_value=None, required=False
+            label="Successor",
+            choices=choices,
+            coerce=lambda choice: None if choice == _NOBODY else UUID(choice),
+            help_text=_RELEASED_TASKS,
         )
         self.fields = {"successor_id": successor, **self.fields}
 
@@ -72,7 +78,10 @@ def departure_page(request: HttpRequest, actor: Actor, departure_id: UUID) -> Ht
         settle = partial(settle_departure, actor=actor, departure_id=departure_id, **form.cleaned_data)
         left = call_service(form, settle)
     if left == []:
-        messages.success(request, "Everything is handed over or revoked.")
+        if form.cleaned_data["successor_id"]:
+            messages.success(request, "Everything is handed over or revoked.")
+        else:
+            messages.success(request, f"Everything is released or revoked. {_RELEASED_TASKS}")
         return redirect("console:departures")
     context = {
         "departure": departure,

@@ -19,6 +19,7 @@ from provisioning.services.moves.warnings import describe_lost_labels, describe_
 from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating.revocations import describe_revocation_limits
 from provisioning.services.validating.validation import Changes
+from tenants.services.departures import settled_after
 
 _FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
 _VIEW_DATA = "finished instances, outside events, monitors, webhooks, exports and Kafka sources"
@@ -40,6 +41,10 @@ _CONVERSION_PAUSE = (
     "more data."
 )
 _NO_MONITORS = "A cluster with several cells cannot have monitors. If it has any, the resize fails and changes nothing."
+_DEPARTURES_REOPEN = (
+    "Tasks may name former members again, as they did at the restored time. Those members’ departures are reopened, "
+    "so that an admin can settle them again."
+)
 _OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."
 
 
@@ -70,14 +75,14 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
         case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
             secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
             offsets = _OFFSETS_OFFERED if supports(row.release_id, Feature.SOURCE_REWINDS) else _OFFSETS_STAY
-            return Losses((*_describe_restore(row), offsets, *secrets))
+            return Losses((*_describe_restore(row), offsets, *secrets, *_describe_departures(row)))
         case OperationKind.CREATE if row.data_source_id is not None:
             lost = (
                 (_PAUSED, _SECRETS_COPIED)
                 if _restores_history(row)
                 else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
             )
-            return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
+            return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS, *_describe_departures(row)))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
             return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(row, *changes["plan_type"])))
         case OperationKind.REVOKE_ACCESS if limits := describe_revocation_limits(row):
@@ -107,6 +112,11 @@ def _describe_restore(row: Cluster) -> tuple[str, ...]:
         _SETTINGS_STAY,
         f"If {disks} lost its disk, outside events and these settings are gone.",
     )
+
+
+def _describe_departures(row: Cluster) -> tuple[str, ...]:
+    is_undone = row.data_source is not None and settled_after(row.organization_id, row.data_source.taken_at).exists()
+    return (_DEPARTURES_REOPEN,) if is_undone else ()
 
 
 def _describe_interrupted_rollout(row: Cluster) -> tuple[str, ...]:

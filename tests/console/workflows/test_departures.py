@@ -13,6 +13,7 @@ from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Release
 from tenants.models import Credential, Departure, IdempotencyRecord, Webhook
 from tenants.services import change_role
+from tenants.services.departures import reopen_departures
 from tests.automation import make_webhook
 from tests.console.pages import text_of
 from tests.factories import Person, make_credential, unique
@@ -62,6 +63,10 @@ def leaver(alice, directory, old, tasks, view_engine):
     task = view_engine.add_task(assignee=old)
     directory.send("DELETE", entry)
     return f"/departures/{key}", task
+
+
+def list_open_departures():
+    return Departure.objects.filter(settled_at=None)
 
 
 def person(address):
@@ -121,7 +126,7 @@ def test_one_step_hands_tasks_over_and_revokes_the_rest(alice, browser, director
     assert tasks_of(old) == {task}
     assert Credential.objects.get(name="Deployments").revoked_at
     assert not Webhook.objects.exists()
-    assert not Departure.objects.exists()
+    assert not list_open_departures().exists()
 
 
 def test_without_a_successor_the_tasks_are_released(alice, api, leaver, tasks):
@@ -130,12 +135,46 @@ def test_without_a_successor_the_tasks_are_released(alice, api, leaver, tasks):
     assert api(alice).get(f"{tasks}/{task}").json()["assignee"] is None
 
 
+def test_the_page_releases_no_task_unless_that_is_chosen(alice, browser, leaver):
+    response = browser(alice).post(leaver[0], {"successor_id": ""})
+
+    assert response.status_code == 422
+    assert list_open_departures().exists()
+
+
+def test_the_page_says_where_released_tasks_wait(alice, api, browser, leaver, tasks):
+    path, task = leaver
+
+    response = browser(alice).post(path, {"successor_id": "nobody"}, follow=True)
+
+    assert "waits in the list “All”" in response.text
+    assert api(alice).get(f"{tasks}/{task}").json()["assignee"] is None
+
+
+def test_a_reopened_departure_hands_over_restored_tasks_and_keeps_the_successors_credentials(
+    alice, api, directory, old, leaver, tasks_of, view_engine
+):
+    path, task = leaver
+    directory.add(successor := f"next-{old}")
+    restored_time = timezone.now()
+    body = {"successor_id": member(successor).pk, "keeps_credentials": True}
+    api(alice).post(f"/api/v1{path}/settlement", body, format="json")
+    view_engine.command(f"user-tasks/{task}/assignment", {"assignee": old, "allowOverride": True})
+    reopen_departures(alice.organization.pk, restored_time)
+
+    api(alice).post(f"/api/v1{path}/settlement", body | {"keeps_credentials": False}, format="json")
+
+    assert tasks_of(successor) == {task}
+    assert Credential.objects.get(name="Deployments").revoked_at is None
+    assert api(alice).get(f"/api/v1{path}").status_code == 404
+
+
 def test_credentials_that_were_handed_over_are_the_successors_to_leave(alice, api, directory, old, leaver):
     entry = directory.add(f"next-{old}")
     body = {"successor_id": member(f"next-{old}").pk, "keeps_credentials": True}
     api(alice).post(f"/api/v1{leaver[0]}/settlement", body, format="json")
     directory.activate(entry, False)
-    assert Credential.objects.get(name="Deployments").pk in Departure.objects.get().item_ids
+    assert Credential.objects.get(name="Deployments").pk in list_open_departures().get().item_ids
 
 
 @pytest.fixture
@@ -158,7 +197,7 @@ def test_a_settlement_continues_with_the_clusters_for_which_it_had_no_time(alice
     second = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
 
     assert second.json()["leftovers"] == []
-    assert not Departure.objects.exists()
+    assert not list_open_departures().exists()
 
 
 @pytest.mark.usefixtures("slow_clusters")
@@ -179,7 +218,7 @@ def test_a_settlement_asks_a_restored_cluster_again(alice, api, leaver):
     second = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
 
     assert len(second.json()["leftovers"]) == 1
-    assert Departure.objects.exists()
+    assert list_open_departures().exists()
 
 
 def test_a_departure_stays_open_while_a_cluster_is_being_restored(alice, api, leaver):
@@ -189,7 +228,7 @@ def test_a_departure_stays_open_while_a_cluster_is_being_restored(alice, api, le
 
     (leftover,) = response.json()["leftovers"]
     assert "being restored" in leftover["problem"]
-    assert Departure.objects.exists()
+    assert list_open_departures().exists()
 
 
 def test_the_next_holder_who_looks_during_a_restore_gets_no_restored_task(
@@ -214,7 +253,7 @@ def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
     assert "This cluster is not settled" in str(IdempotencyRecord.objects.get().body)
     assert [it["kind"] for it in response.json()["leftovers"]] == ["tasks"]
     assert Credential.objects.get(name="Deployments").revoked_at
-    assert Departure.objects.exists()
+    assert list_open_departures().exists()
 
 
 @pytest.mark.parametrize("is_native", [True, False])
@@ -277,7 +316,7 @@ def test_a_clusters_settings_are_listed_and_settled(
     api(alice).post(f"/api/v1{path}/settlement", body, format="json")
 
     directory.send("DELETE", successor)
-    assert Departure.objects.get().setting_ids == [key] * is_kept
+    assert list_open_departures().get().setting_ids == [key] * is_kept
     assert api(alice).delete(f"{settings}/{key}").status_code == (204 if is_kept else 404)
 
 

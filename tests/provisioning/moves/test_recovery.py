@@ -2,6 +2,7 @@
 
 import json
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 from django.db.models import F
@@ -19,6 +20,7 @@ from provisioning.services import regions
 from provisioning.services.moves.requests import recover_cluster
 from provisioning.services.operator import lost_regions
 from tenants.db_time import database_now
+from tenants.models import Departure
 from tests.engine_releases import OLDER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import FakeBucket
@@ -58,6 +60,15 @@ def is_billed(cluster):
 
 def earlier_audiences(cluster):
     return selectors.desired_of(reloaded(cluster), lifecycle=Lifecycle.RUNNING).placement.earlier_audiences
+
+
+def test_a_recovery_reopens_a_departure_whose_settlement_it_has_lost(alice, region, other, archived_at):
+    departure = Departure.objects.create(pk=uuid4(), organization=alice.organization, settled_at=Now())
+
+    run_until(declare(region))
+
+    departure.refresh_from_db()
+    assert departure.settled_at is None
 
 
 def test_the_old_engine_is_fenced_before_the_new_one_starts(alice, cluster, region, other, archived_at, client):
