@@ -179,3 +179,34 @@ def skip_broken_form(ada):
     ada.page.get_by_text("Skip the form").click()
     ada.page.get_by_role("button", name="Complete with these variables").click()
     ada.page.wait_for_url("**/tasks")
+
+
+def meet_a_changed_list(ada):
+    """A parallel task removes the first row, whose entry must not land in the row that takes its place."""
+    page, form = ada.page, ada.form
+    count = {"type": "number", "key": "count", "label": "Pieces"}
+    lines = {"type": "dynamiclist", "path": "lines", "isRepeating": True, "components": [count]}
+    schema = write_form([{"type": "textfield", "key": "note", "label": "Note"}, lines])
+    twice = """<multiInstanceLoopCharacteristics><extensionElements>
+      <zeebe:loopCharacteristics inputCollection="=[1, 2]"/>
+    </extensionElements></multiInstanceLoopCharacteristics></userTask>"""
+    key = ada.deploy(write_model("lists", schema=schema).replace("</userTask>", twice))
+    ada.call("instances", definition_key=key, variables={"lines": [{"sku": "a"}, {"sku": "b"}]})
+    task = ada.open_newest_task()
+    other = ada.call("tasks?sort=newest")["items"][1]["key"]
+    form.get_by_label("Note").fill("typed")
+    form.get_by_label("Pieces").first.fill("5")
+    ada.call(f"tasks/{other}/completion", variables={"lines": [{"sku": "b"}, {"sku": "c"}]})
+
+    ada.submit()
+    expect(ada.note).to_contain_text("has changed meanwhile")
+    ada.user.errors[:] = [it for it in ada.user.errors if "422" not in it and "400" not in it]
+    page.reload()
+    expect(form.get_by_label("Note")).to_have_value("typed")
+    expect(form.get_by_label("Pieces").first).to_have_value("")
+    form.get_by_label("Pieces").last.fill("7")
+    ada.submit()
+    page.wait_for_url("**/tasks")
+
+    found = {it["name"]: json.loads(it["value"]) for it in ada.call(f"{task}/form")["variables"]}
+    assert [(row["sku"], row["count"]) for row in found["lines"]] == [("b", None), ("c", 7)]

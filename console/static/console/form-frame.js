@@ -93,8 +93,9 @@
     form.submit = () => kind.finishTyping().then(submit);
   };
 
-  const show = async ({ schema: text, variables, draft, isReadOnly }) => {
+  const show = async ({ schema: text, variables, listRevisions, draft, isReadOnly }) => {
     const schema = JSON.parse(text);
+    const revisions = JSON.parse(listRevisions || "{}");
     const stored = formValues.markRows(schema, formValues.parse(variables));
     const properties = { readOnly: isReadOnly, ariaLabel: "Fields" };
     form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
@@ -106,8 +107,11 @@
     dropUnmeetableRules();
     inputs.forEach(refuseUnreadable);
     const first = form._getState().initialData;
-    if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), formValues.parse(draft)) });
-    const listEntries = (now) => formValues.listChanges(schema, { stored: first, first, now, shown: now });
+    if (draft) {
+      const changes = formValues.dropChangedLists(formValues.parse(draft), revisions);
+      form._setState({ data: formValues.applyChanges(schema, structuredClone(first), changes) });
+    }
+    const listEntries = (now) => formValues.addRevisions(formValues.listChanges(schema, { stored: first, first, now, shown: now }), revisions);
     let entries = listEntries(form._getState().data);
     form.on("changed", ({ data: now, errors }) => {
       if (!Object.keys(errors).length) tell("valid");
@@ -126,7 +130,7 @@
       isUploading = true;
       const isUploaded = await finishUploads(shown);
       isUploading = false;
-      if (isUploaded) tell("submitted", { json: formValues.toSubmission(schema, { stored, first, now: form._getState().data, shown }) });
+      if (isUploaded) tell("submitted", { json: formValues.toSubmission(schema, { stored, first, now: form._getState().data, shown }, revisions) });
     });
     tell("shown");
   };

@@ -2,6 +2,7 @@
 // The engine merges a submission into the variables, so what nobody has touched never passes through JavaScript.
 window.formValues = (() => {
   const ROW = "$row";
+  const LISTS = "$lists";
   const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
   const DECIMAL = /^\s*(?:\+|(-))?0*(\d*)\.?(\d*)(e[+-]?\d+)?\s*$/i;
   // This invisible character marks a number field's text that is no number. As data, the text moves with its row.
@@ -103,6 +104,17 @@ window.formValues = (() => {
     return data;
   };
 
-  const toSubmission = (schema, states) => stringify(listChanges(schema, states, toVariable));
-  return { UNREADABLE, applyChanges, isInexact, isUnreadable, listChanges, markRows, parse, toSubmission };
+  // A row's mark is its place, which means nothing once the list has changed. So changes name each list's revision.
+  const addRevisions = (changes, revisions) => (Object.keys(revisions).length ? { ...changes, [LISTS]: revisions } : changes);
+
+  const dropChangedLists = (changes, revisions) => {
+    for (const [path, seen] of Object.entries(changes[LISTS] ?? {})) {
+      const names = path.split(".");
+      if (revisions[path] !== seen) delete read(changes, names.slice(0, -1))?.[names.at(-1)];
+    }
+    return changes;
+  };
+
+  const toSubmission = (schema, states, revisions) => stringify(addRevisions(listChanges(schema, states, toVariable), revisions));
+  return { UNREADABLE, addRevisions, applyChanges, dropChangedLists, isInexact, isUnreadable, listChanges, markRows, parse, toSubmission };
 })();

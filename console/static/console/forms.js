@@ -2,7 +2,7 @@
 (() => {
   const host = document.getElementById("model-form");
   if (!host) return;
-  const { schema, variables, documents, session } = host.dataset;
+  const { schema, variables, listRevisions, documents, session } = host.dataset;
   const INVALID = "Correct the marked fields.";
   const TOO_EARLY = "Nothing was submitted, because the form had not loaded yet. Check it, and then try again.";
   const MAX_FILE_BYTES = 10 * 1024 * 1024;
@@ -124,7 +124,7 @@
   const handlers = new Map(Object.entries({
     ready() {
       tellTheme();
-      tell("show", { schema, variables, isReadOnly, draft: drafts.read() });
+      tell("show", { schema, variables, listRevisions, isReadOnly, draft: drafts.read() });
     },
     shown() {
       host.dataset.shown = "";

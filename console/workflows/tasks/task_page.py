@@ -57,12 +57,13 @@ def task(page: ViewPage, key: int) -> HttpResponse:
     found = page.query("tasks", key, "form")
     shown, variables = found["form"], found["variables"]
     members = (f"{json.dumps(it['name'])}:{it['value']}" for it in variables)
+    list_revisions = json.dumps(found.get("list_revisions", {}))
     context = {
         **found,
         "form": form,
         "origin": origin,
         "back_url": link_origin(page, origin),
-        "model_form": shown | {"variables": f"{{{','.join(members)}}}"},
+        "model_form": shown | {"variables": f"{{{','.join(members)}}}", "list_revisions": list_revisions},
         "variables": [] if shown["schema"] else list(map(present_value, variables)),
         "documents_url": page.url("task_documents", key),
         "has_ended": found["task"]["state"] != "open",

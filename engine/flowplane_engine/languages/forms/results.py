@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -13,6 +15,8 @@ from msgspec import Raw
 
 # In a list's row: the place that it had before, or null for a new one. By default it has not moved.
 _ROW: Final = "$row"
+# In a submission: the revision of each list that its form has shown. A row's place means nothing in another revision.
+_LISTS: Final = "$lists"
 # Old files give a button a key too.
 WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")
 _NULL: Final = Raw(b"null")
@@ -22,6 +26,7 @@ _NO_VARIABLE: Final = re.compile(r'(\.\.|`[^`]*`)|"(?:[^"\\]|\\.)*+"?|\.\s*\w+|/
 _WHOLE_DATA: Final = re.compile(r"\b_?(?:this|parent)_?\b")
 _split = msgspec.json.Decoder(dict[str, Raw]).decode
 _split_list = msgspec.json.Decoder(list[Raw]).decode
+_read_revisions = msgspec.json.Decoder(dict[str, str]).decode
 _split_rows = msgspec.json.Decoder(list[dict[str, Raw]]).decode
 
 
@@ -58,18 +63,41 @@ class FormFields:
         used = (it for it in values if it in words or (not re.fullmatch(r"\w*", it) and it in text))
         return msgspec.json.encode({it: values[it] for it in used})
 
-    def merge(self, variables: bytes, submission: bytes) -> bytes:
+    def list_revisions(self, variables: bytes) -> dict[str, str]:
+        """Return a digest of each list that is not inside another, by its path."""
+        return dict(_digest_lists(self._root, _split(variables), ""))
+
+    def merge(self, variables: bytes, submission: bytes, *, skips_changed_lists: bool = False) -> bytes:
         """Return the variables that a submission names, with all that it leaves out of them. Raises `NotInForm`."""
         try:
-            return msgspec.json.encode(_merge_members(self._root, _split(variables), _split(submission), ""))
+            given, changed = self._take_out_changed_lists(variables, submission)
+            if changed and not skips_changed_lists:
+                raise NotInForm(f"The list {changed[0][:100]!r} has changed meanwhile. Load the form again.")
+            return msgspec.json.encode(_merge_members(self._root, _split(variables), given, ""))
         except (msgspec.MsgspecError, UnicodeError, RecursionError):
             raise NotInForm("The values must be a JSON object, with the form's groups and lists.") from None
 
     def select_accepted(self, variables: bytes, submission: bytes) -> bytes:
-        """Return a valid submission to an earlier form without the entries that `merge` would refuse."""
-        given = _split(submission)
+        """Return a submission that was valid earlier, without the entries that `merge` would refuse now."""
+        given, changed = self._take_out_changed_lists(variables, submission)
         accepted = _select_accepted(self._root, _split(variables), given)
-        return submission if accepted == given else msgspec.json.encode(accepted)
+        if accepted == given and not changed:
+            return submission
+        if _LISTS in _split(submission):
+            accepted[_LISTS] = Raw(msgspec.json.encode(self.list_revisions(variables)))
+        return msgspec.json.encode(accepted)
+
+    def _take_out_changed_lists(self, variables: bytes, submission: bytes) -> tuple[dict[str, Raw], list[str]]:
+        """Return a submission's entries without the lists that it has seen in another revision, and their paths."""
+        given = _split(submission)
+        if _LISTS not in given:
+            return given, []
+        seen = _read_revisions(given.pop(_LISTS))
+        changed = []
+        for path, revision in self.list_revisions(variables).items():
+            if seen.get(path, revision) != revision and _remove_member(given, path.split(".")):
+                changed.append(path)
+        return given, changed
 
     def _note_texts(self, members: dict[str, Any]) -> dict[str, Any]:
         for name, it in members.items():
@@ -105,6 +133,28 @@ def _keep_variables(expression: str) -> str:
     """`order.salary` and `"salary"` must not show a task worker the variable `salary`."""
     rest = _NO_VARIABLE.sub(r" \1 ", expression)
     return expression if _WHOLE_DATA.search(rest) else rest
+
+
+def _digest_lists(slot: _Slot, stored: dict[str, Raw], above: str) -> Iterator[tuple[str, str]]:
+    for name, member in slot.members.items():
+        value = stored.get(name, _NULL)
+        if member.is_list:
+            without_spaces = msgspec.json.format(bytes(value), indent=-1)
+            yield above + name, hashlib.sha256(without_spaces).hexdigest()[:16]
+        elif member.members:
+            yield from _digest_lists(member, _read_members(value), f"{above}{name}.")
+
+
+def _remove_member(members: dict[str, Raw], names: list[str]) -> bool:
+    """Remove the value at a path, and return whether there was one."""
+    name, *inner_names = names
+    if not inner_names:
+        return members.pop(name, None) is not None
+    inner = _read_members(members.get(name, _NULL))
+    if not _remove_member(inner, inner_names):
+        return False
+    members[name] = Raw(msgspec.json.encode(inner))
+    return True
 
 
 def _select_accepted(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw]) -> dict[str, Raw]:

@@ -46,7 +46,7 @@ class TaskDraft(Authored):
 
     form_data: str
     revision: str
-    is_partial: Annotated[bool, about("Entries are left out, because the form or its variables have changed.")]
+    is_partial: Annotated[bool, about("The form or its variables have changed, so it lacks what no longer fits.")]
 
 
 @route("PUT", "tasks/{task_key}/draft")
@@ -59,8 +59,9 @@ async def save_task_draft(request: ViewRequest, body: NewTaskDraft) -> TaskDraft
     if task.form.kind == "missing":
         raise Refused(f"The task's form {task.form.reference!r} is not deployed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     # Otherwise a draft could show the next assignee a false value in a read-only field.
+    # A list that has changed must not cost the other entries. `read_draft` leaves it out.
     with refusing_invalid():
-        FormFields(task.form.schema).merge(task.variables, entries)
+        FormFields(task.form.schema).merge(task.variables, entries, skips_changed_lists=True)
     kept = _find(request)
     if kept and kept.text == body.form_data:
         return _describe(request, kept)

@@ -46,6 +46,9 @@ class TaskForm(TypedDict):
     documents: list[TaskDocument]
     comments: NotRequired[list[TaskComment]]
     draft: NotRequired[TaskDraft | None]
+    list_revisions: NotRequired[
+        Annotated[dict[str, str], about("Send it as `$lists` in `form_data`, so that a changed list is noticed.")]
+    ]
 
 
 @route("GET", "tasks/{task_key}/form", scopes=(Scope.WORK_TASKS,))
@@ -79,8 +82,9 @@ async def _read(request: ViewRequest) -> TaskForm:
         variables, has_all = _read_last_values(request, task)
         form = await load_form(request, find_forms(request, [request.key])[request.key])
         draft = None
+    fields = FormFields(form.schema)
     if form.kind not in ("none", "external"):
-        variables = FormFields(form.schema).select_used(variables)
+        variables = fields.select_used(variables)
     return {
         "task": task,
         "form": form,
@@ -89,6 +93,7 @@ async def _read(request: ViewRequest) -> TaskForm:
         "documents": [{"id": it, "file_name": name} for it, name in find_references(variables).items()],
         "comments": list_comments(request),
         "draft": draft,
+        "list_revisions": fields.list_revisions(variables),
     }
 
 

@@ -92,3 +92,39 @@ def test_what_remains_of_a_drafts_list_can_be_submitted(draft, written):
     remaining = FORM.select_accepted(stored, json.dumps(draft).encode())
 
     assert json.loads(FORM.merge(stored, remaining)) == written
+
+
+NESTED = FormFields(json.dumps({"components": [{**LIST, "path": "order.lines", "allowAddRemove": True}, COUNT]}))
+SHOWN = b'{"order": {"lines": [{"id": 1}, {"id": 2}]}}'
+ENTRIES = {"order": {"lines": [{"$row": 0, "count": 5}, {"$row": 1}]}, "count": 3}
+SUBMISSION = json.dumps(ENTRIES | {"$lists": NESTED.list_revisions(SHOWN)}).encode()
+CHANGED_LISTS = pytest.mark.parametrize(
+    "changed",
+    [b'{"order": {"lines": [{"id": 2}, {"id": 1}]}}', b'{"order": {"lines": [{"id": 1}, {"id": 2}, {"id": 3}]}}'],
+    ids=["reordered", "grown"],
+)
+
+
+@CHANGED_LISTS
+def test_rows_are_not_merged_into_a_list_that_has_changed_since_it_was_shown(changed):
+    with pytest.raises(NotInForm, match=r"'order\.lines' has changed"):
+        NESTED.merge(changed, SUBMISSION)
+
+
+@CHANGED_LISTS
+def test_a_draft_loses_only_the_list_that_has_changed(changed):
+    remaining = NESTED.select_accepted(changed, SUBMISSION)
+
+    assert json.loads(NESTED.merge(changed, remaining)) == json.loads(changed) | {"count": 3}
+
+
+def test_a_change_beside_a_list_does_not_refuse_its_rows():
+    written = NESTED.merge(b'{"order":{"paid":true,"lines":[{"id":1},{"id":2}]}}', SUBMISSION)
+
+    assert json.loads(written) == {"order": {"paid": True, "lines": [{"id": 1, "count": 5}, {"id": 2}]}, "count": 3}
+
+
+@pytest.mark.parametrize("revisions", [b"1", b"[]", b'{"order.lines": 1}'])
+def test_malformed_revisions_are_refused(revisions):
+    with pytest.raises(NotInForm):
+        NESTED.merge(SHOWN, b'{"$lists": %s}' % revisions)
