@@ -432,13 +432,18 @@ class Cluster(OwnedByOrganization):
     @property
     def requires_data(self) -> bool:
         """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
-        return self.was_healthy and not self.is_replacing_data
+        is_restoring = self.is_rolling_out and self.previous_release_id is None
+        return self.was_healthy and not is_restoring and not self.is_recovering
 
     @property
-    def is_replacing_data(self) -> bool:
-        """Whether a restore or a recovery has begun its `timeline`, but the engine may still serve the earlier one."""
-        is_restoring = self.is_rolling_out and self.previous_release_id is None
-        return is_restoring or self.is_recovering
+    def awaits_backup(self) -> bool:
+        """Whether the data of `data_source` is yet to become the cluster's own: a restore, a copy or a recovery."""
+        return self.data_source_id is not None and not self.requires_data and self.deleted_at is None
+
+    @property
+    def may_lose_changes(self) -> bool:
+        """Whether a backup's data or a rollback may still replace what the engine serves now."""
+        return self.awaits_backup or self.is_rolling_out
 
     @property
     def sleep_obstacle(self) -> str:

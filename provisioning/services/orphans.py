@@ -33,6 +33,7 @@ from provisioning.models import (
     SelfTest,
     Size,
 )
+from provisioning.services.older_data import reopen_departures_for
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
@@ -353,6 +354,7 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
         row.save(force_insert=True)
     if row.data_source is not None:
         _save_source(row.data_source)
+        reopen_departures_for(Cluster.objects.get(pk=row.pk))
     entry.state, entry.ended_at, entry.due_at = OrphanState.ADOPTED.value, Now(), None
     entry.organization_id = row.organization_id
     entry.save(update_fields=["state", "ended_at", "due_at", "organization_id"])
@@ -386,6 +388,7 @@ def follow_manifest(row: Cluster, manifest: Mapping[str, Any]) -> None:
         spec_generation=max(row.spec_generation, timeline, int(manifest.get("spec_generation", 0))) + 1,
         due_at=Now(),
     )
+    reopen_departures_for(Cluster.objects.get(pk=row.pk))
     audit.record(SYSTEM, action="cluster.restore_found", target=row, changes={"data_epoch": (row.timeline, timeline)})
 
 

@@ -20,11 +20,11 @@ from provisioning.models import Cluster, Operation
 from provisioning.policy.kinds import declaration_of
 from provisioning.services import backups, drills, requested_disks
 from provisioning.services.observed_state import write_observed
+from provisioning.services.older_data import reopen_departures_for
 from provisioning.services.operation_progress import reopen_late, write_progress
 from provisioning.services.outcomes import ReconcileResult
 from provisioning.services.stores import backup_damage, locked_backups, restored_history
 from tenants import services as tenancy
-from tenants.services.departures import reopen_departures
 
 
 def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
@@ -36,6 +36,9 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     result = locked_backups.check_keys(inputs, result)
     result = restored_history.check_history(inputs, result)
     _mark_damaged_backups(inputs, result)
+    # The data can arrive although its operation is cancelled. No settlement can finish while a cluster awaits it.
+    if inputs.row.awaits_backup:
+        reopen_departures_for(inputs.row)
     has_caught_up = _has_caught_up(inputs, result)
     if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):
         write_observed(inputs, result)
@@ -110,9 +113,6 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
     if declaration_of(operation.kind).reads_backup and row.data_source_id is not None:
         backup_damage.record_restored(row.data_source_id)
-    has_older_data = declaration_of(operation.kind).reads_backup or operation.kind == OperationKind.RECOVER
-    if has_older_data and row.data_source is not None and row.drill_of_id is None:
-        reopen_departures(row.organization_id, row.data_source.taken_at)
     requested_disks.forget_requests(row, operation)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None

@@ -18,9 +18,10 @@ from common.errors import ControlPlaneError, InvalidRequest
 from provisioning import selectors
 from provisioning.errors import NoView
 from provisioning.models import Cluster
+from provisioning.services.older_data import name_timeline
 from provisioning.workflows.calls import make_task_mover
-from provisioning.workflows.left_settings import find_settings, settle_setting
-from provisioning.workflows.task_moves import TaskMover, name_timeline
+from provisioning.workflows.left_settings import find_settings, list_handed_over, settle_setting
+from provisioning.workflows.task_moves import TaskMover
 from provisioning.workflows.task_people import check_assignee, placeholder_of
 from tenants import audit
 from tenants.actor import Actor
@@ -39,7 +40,7 @@ _MAX_ROUND = timedelta(minutes=30)
 _UNFINISHED = "Some tasks are not moved yet. Send the request again."
 _NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
 _NO_TIME = "There was no time left to ask this cluster. Try again."
-_RESTORING = "This cluster is being restored, which can bring the person’s tasks back. Try again afterwards."
+_MAY_GO_BACK = "This cluster is being restored or upgraded, which could undo a settlement. Try again afterwards."
 # Each kind of item, with the permissions to see it and to decide on it.
 _RIGHTS = {
     "api_credential": (Permission.CREDENTIALS_READ, Permission.API_CREDENTIALS_WRITE),
@@ -104,7 +105,9 @@ def settle_departure(
     if left:
         stored.update(item_ids=[it.id for it in left if not it.is_in_cluster])
     else:
-        stored.update(item_ids=[], settled_in=[], settling_since=None, settled_at=Now())
+        # What was handed over is the successor's from now on, also in later copies of its cluster.
+        setting_ids = sorted(set(departure.setting_ids) - list_handed_over(actor, departure))
+        stored.update(item_ids=[], setting_ids=setting_ids, settled_in=[], settling_since=None, settled_at=Now())
     return left
 
 
@@ -157,8 +160,8 @@ def _visit_cluster(
 ) -> Iterator[Leftover]:
     """Yield what remains or may remain in a cluster. Without a `successor`, change nothing."""
     name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
-    if row.is_replacing_data:
-        yield Leftover("tasks", row.pk, name, problem=_RESTORING)
+    if row.may_lose_changes:
+        yield Leftover("tasks", row.pk, name, problem=_MAY_GO_BACK)
         return
     if departure.setting_ids:
         unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)

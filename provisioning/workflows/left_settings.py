@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from uuid import UUID
 
 from common.errors import NotFound
 from provisioning.domain.releases import is_at_least
@@ -22,16 +23,21 @@ _ID_PREFIXES = {"export": "ex_", "webhook": "wh_", "source": "so_", "sender_key"
 
 def find_settings(actor: Actor, cluster: ClusterDetail, departure: Departure) -> Iterator[tuple[str, str]]:
     """Yield the kind and id of each unsettled setting that the cluster has. A clone may have its original's."""
-    handed_over = AuditEvent.objects.for_organization(actor.organization).filter(
-        action=HANDED_OVER, target_id=str(cluster.row.pk), at__gte=departure.created_at
-    )
-    ids = set(departure.setting_ids) - {
-        it.changes[kind][1] for it in handed_over for kind in _ID_PREFIXES if kind in it.changes
-    }
+    ids = set(departure.setting_ids) - list_handed_over(actor, departure, cluster.row.pk)
     for kind, prefix in _ID_PREFIXES.items():
         route = ROUTES[f"list_{kind}s"]
         if any(it.startswith(prefix) for it in ids) and is_at_least(cluster.situation.release, route.since):
             yield from ((kind, it["id"]) for it in query(actor, cluster, route.path)["items"] if it["id"] in ids)
+
+
+def list_handed_over(actor: Actor, departure: Departure, cluster_id: UUID | None = None) -> set[str]:
+    """Return the ids of the settings that were handed over since a departure, in one cluster or in any."""
+    events = AuditEvent.objects.for_organization(actor.organization).filter(
+        action=HANDED_OVER, at__gte=departure.created_at
+    )
+    if cluster_id:
+        events = events.filter(target_id=str(cluster_id))
+    return {it.changes[kind][1] for it in events for kind in _ID_PREFIXES if kind in it.changes}
 
 
 def settle_setting(actor: Actor, cluster: ClusterDetail, kind: str, setting_id: str, heir: Membership | None) -> None:

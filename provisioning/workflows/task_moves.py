@@ -13,6 +13,7 @@ from django.db.models import F, Func, Value
 
 from common.errors import Conflict, NotFound
 from provisioning.models import Cluster
+from provisioning.services.older_data import name_timeline
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute
 from provisioning.workflows.task_people import digest_of, placeholder_of
 from tenants.models import FormerAddress, Membership
@@ -89,7 +90,7 @@ class TaskMover:
                 cleared.append(row.pk)
             else:
                 unfinished.append(row)
-        if self.cluster.is_replacing_data:
+        if self.cluster.may_lose_changes:
             return unfinished
         appended = Func(
             F("cleared_in"),
@@ -99,11 +100,6 @@ class TaskMover:
         )
         FormerAddress.objects.filter(pk__in=cleared).update(cleared_in=appended)
         return unfinished
-
-
-def name_timeline(cluster: Cluster) -> str:
-    """Return "CLUSTER/TIMELINE". A restore begins a new timeline, and brings the old assignees back."""
-    return f"{cluster.pk}/{cluster.timeline}"
 
 
 def _created_before(tasks: Iterator[Json], moment: datetime | None) -> Iterator[Json]:

@@ -6,6 +6,7 @@ from collections.abc import Collection
 from datetime import datetime
 from uuid import UUID
 
+from django.db import transaction
 from django.db.models import Q, QuerySet
 from django.db.models.functions import Now
 
@@ -57,10 +58,12 @@ def settled_after(organization_id: UUID, moment: datetime) -> QuerySet[Departure
 
 
 def reopen_departures(organization_id: UUID, restored_time: datetime) -> None:
-    """Reopen the departures whose tasks and settings a restore may have brought back. Call it in a transaction."""
+    """Reopen the departures whose tasks and settings a restore may bring back."""
     for departure in settled_after(organization_id, restored_time):
-        audit.record(SYSTEM, action="departure.reopened", target=departure, changes={"email": (None, departure.email)})
-    settled_after(organization_id, restored_time).update(settled_at=None, reopened_at=Now())
+        with transaction.atomic():
+            Departure.objects.filter(pk=departure.pk).update(settled_at=None, reopened_at=Now())
+            changes = {"email": (None, departure.email)}
+            audit.record(SYSTEM, action="departure.reopened", target=departure, changes=changes)
 
 
 def get_departure(actor: Actor, departure_id: UUID) -> Departure:

@@ -2,8 +2,10 @@
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from uuid import uuid4
 
 import pytest
+from django.db.models.functions import Now
 from django.urls import reverse
 
 from common.errors import ControlPlaneError
@@ -15,7 +17,7 @@ from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services.cluster.clusters import restart_cluster
 from tenants import mail
 from tenants.admin.display import page_of
-from tenants.models import OutgoingMail
+from tenants.models import Departure, FormerAddress, OutgoingMail
 from tests.operator_site.operators import act, token_client
 from tests.operator_site.pages import confirm
 from tests.provisioning.conftest import cluster_request
@@ -46,6 +48,21 @@ def test_outdated_data_is_explained_and_has_the_same_way_out(site, alice, browse
 
     assert "nodes 0, 1 and 2 is empty or an older copy" in browser(alice).get(f"/clusters/{cluster.pk}").text
     assert reverse("admin:action_cluster_continue", args=[cluster.pk]) in site.get(page_of(cluster)).text
+
+
+def test_a_loss_lets_the_tasks_of_former_members_be_moved_again(site, alice, cluster, lose):
+    url = reverse("admin:action_cluster_continue", args=[cluster.pk])
+    own = {"organization": alice.organization}
+    departure = Departure.objects.create(**own, pk=uuid4(), settled_at=Now())
+    places = [f"{cluster.pk}/0", f"{uuid4()}/0"]
+    address = FormerAddress.objects.create(**own, membership_id=departure.pk, account_id=uuid4(), cleared_in=places)
+    lose()
+
+    confirm(site, url, site.post(url, {"reason": "The disks are gone."}))
+
+    assert Departure.objects.get().settled_at is None
+    address.refresh_from_db()
+    assert address.cleared_in == places[1:]
 
 
 def test_a_loss_is_reported_and_an_operator_continues_after_a_preview(site, alice, browser, cluster, region, lose):

@@ -20,7 +20,7 @@ from tenants.actor import SYSTEM
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.limits import Limits
-from tenants.models import AuditEvent, Membership, OperatorToken, ScimToken, User
+from tenants.models import AuditEvent, Departure, Membership, OperatorToken, ScimToken, User
 from tenants.roles import Role
 from tenants.services import groups
 from tenants.services.federation import scim_tokens
@@ -303,6 +303,18 @@ def test_a_lost_restore_is_recorded_and_the_engine_keeps_its_data(restored, regi
 
     assert not reloaded(restored).pause_reason
     assert region.calls == []
+
+
+def test_a_lost_restore_reopens_the_departures_that_it_has_undone(alice, cluster, region):
+    backup = create_backup(alice, cluster)
+    Departure.objects.create(pk=uuid4(), organization=alice.organization, settled_at=Now())
+    with lost_changes():
+        services.restore_backup(actor=alice.actor, cluster_id=cluster.pk, backup_id=backup.pk)
+        reconcile_until_idle(cluster)
+
+    periodic.take_inventories()
+
+    assert Departure.objects.get().settled_at is None
 
 
 @pytest.fixture

@@ -19,6 +19,7 @@ from tenants import selectors
 from tenants.actor import Actor
 from tenants.paging import Page, slice_newest_first
 from tenants.services.departures import departures_of, get_departure
+from tenants.services.former_addresses import former_addresses
 
 _KINDS = {
     "api_credential": "API credential",
@@ -86,6 +87,7 @@ def departure_page(request: HttpRequest, actor: Actor, departure_id: UUID) -> Ht
     context = {
         "departure": departure,
         "leftovers": [(_KINDS[it.kind], it, _page_of(it)) for it in left or list_leftovers(actor, departure)],
+        "has_address": former_addresses(actor.organization).filter(membership_id=departure.pk).exists(),
         "is_unfinished": bool(left),
         "max_counted": MAX_COUNTED,
         "form": form,

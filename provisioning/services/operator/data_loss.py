@@ -5,11 +5,14 @@ from __future__ import annotations
 from functools import partial
 from uuid import UUID
 
+from django.db import transaction
+
 from provisioning.domain.data_loss import AWAITS_ERASURES, DataLoss, format_second
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.policy import Change
 from provisioning.services.changes import apply_change
+from provisioning.services.older_data import forget_lost_moves
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.validating.validation import ValidatedChange, now_of
 from tenants.actor import Actor
@@ -37,9 +40,13 @@ def continue_without_erasures(run: ActionRun, row: Cluster) -> None:
     continue_after_loss(run, row, without_erasures=True)
 
 
+@transaction.atomic
 def accept_loss(*, actor: Actor, cluster_id: UUID, without_erasures: bool = False) -> Operation:
     """Request that a cluster continues from its remaining data."""
-    return apply_change(actor, cluster_id, None, Change.CONTINUE, partial(_validate, without_erasures=without_erasures))
+    validate = partial(_validate, without_erasures=without_erasures)
+    operation = apply_change(actor, cluster_id, None, Change.CONTINUE, validate)
+    forget_lost_moves(operation.cluster, _loss_of(operation.cluster).complete_until)
+    return operation
 
 
 def _validate(row: Cluster, *, without_erasures: bool) -> ValidatedChange:

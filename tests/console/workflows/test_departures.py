@@ -11,7 +11,7 @@ from billing.models import Plan
 from provisioning import services
 from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Release
-from tenants.models import Credential, Departure, IdempotencyRecord, Webhook
+from tenants.models import Credential, Departure, FormerAddress, IdempotencyRecord, Webhook
 from tenants.services import change_role
 from tenants.services.departures import reopen_departures
 from tests.automation import make_webhook
@@ -318,6 +318,25 @@ def test_a_clusters_settings_are_listed_and_settled(
     directory.send("DELETE", successor)
     assert list_open_departures().get().setting_ids == [key] * is_kept
     assert api(alice).delete(f"{settings}/{key}").status_code == (204 if is_kept else 404)
+
+
+def test_a_settled_departure_no_longer_names_the_settings_that_were_handed_over(alice, api, directory, old, tasks):
+    entry, keys = directory.add(old), tasks.replace("tasks", "sender-keys")
+    path = f"/api/v1/departures/{member(old).pk}/settlement"
+    key = api(person(old)).post(keys, {"name": unique("key")}, format="json").json()["id"]
+    directory.send("DELETE", entry)
+    assert Departure.objects.get().setting_ids == [key]
+
+    api(alice).post(path, {"successor_id": alice.membership.pk, "keeps_credentials": True}, format="json")
+
+    assert Departure.objects.get().setting_ids == []
+    assert api(alice).delete(f"{keys}/{key}").status_code == 204
+
+
+def test_the_page_admits_that_it_cannot_find_the_tasks_of_a_forgotten_address(alice, browser, leaver):
+    FormerAddress.objects.all().delete()
+
+    assert "cannot find their tasks" in text_of(browser(alice), leaver[0])
 
 
 def test_a_second_settlement_keeps_what_the_first_has_handed_over(alice, api, directory, old, tasks, view_engine):

@@ -12,7 +12,7 @@ from tenants.models import Departure
 from tenants.services.departures import departures_of
 from tests.console.pages import text_of
 from tests.provisioning.conftest import cluster_request
-from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle
+from tests.provisioning.helpers import create_backup, create_healthy, reconcile_now, reconcile_until_idle
 
 
 @pytest.fixture
@@ -59,11 +59,25 @@ def test_a_restore_test_reopens_nothing(alice, backup):
     assert list_open(alice) == []
 
 
-def test_a_failed_restore_reopens_nothing(alice, cluster, region, backup):
-    region.failing.add("restore")
+def test_a_copy_whose_creation_is_interrupted_reopens_it_too(alice, backup):
+    Plan.objects.update(max_clusters=2)
+    request = replace(cluster_request(), name="copy", from_backup=backup.pk)
+    copy = services.create_cluster(actor=alice.actor, request=request).cluster
 
+    services.suspend_cluster(actor=alice.actor, cluster_id=copy.pk)
+    reconcile_until_idle(copy)
+    services.resume_cluster(actor=alice.actor, cluster_id=copy.pk)
+    reconcile_until_idle(copy)
+
+    assert list_open(alice) == ["later@example.com"]
+
+
+def test_a_finished_restore_leaves_a_later_settlement_alone(alice, cluster, backup):
     services.restore_backup(actor=alice.actor, cluster_id=cluster.pk, backup_id=backup.pk)
     reconcile_until_idle(cluster)
+    Departure.objects.update(settled_at=Now())
+
+    reconcile_now(cluster)
 
     assert list_open(alice) == []
 

@@ -1,0 +1,36 @@
+"""What Flowplane must redo when a cluster goes back to older data, whose tasks may name former members again."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from django.db.models import F, Func, Value
+
+from provisioning.models import Cluster
+from tenants.models import FormerAddress
+from tenants.services.departures import reopen_departures
+from tenants.services.former_addresses import former_addresses
+
+
+def name_timeline(cluster: Cluster) -> str:
+    """Return "CLUSTER/TIMELINE". A restore begins a new timeline, and brings the old assignees back."""
+    return f"{cluster.pk}/{cluster.timeline}"
+
+
+def reopen_departures_for(row: Cluster) -> None:
+    """Reopen the departures that were settled after the time of the cluster's backup."""
+    if row.data_source is not None and row.drill_of_id is None:
+        reopen_departures(row.organization_id, row.data_source.taken_at)
+
+
+def forget_lost_moves(row: Cluster, complete_until: datetime | None) -> None:
+    """Stop relying on the moves of tasks that a loss of data may have taken, because the timeline stays the same."""
+    reopen_departures(row.organization_id, complete_until or row.created_at)
+    place = name_timeline(row)
+    remaining = Func(
+        F("cleared_in"),
+        Value(place),
+        function="array_remove",
+        output_field=FormerAddress._meta.get_field("cleared_in"),
+    )
+    former_addresses(row.organization_id).filter(cleared_in__contains=[place]).update(cleared_in=remaining)
