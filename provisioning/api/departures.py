@@ -22,8 +22,7 @@ from tenants.services.departures import departures_of, get_departure
 _TAGS = ["members"]
 _UNSETTLED = (
     "This cluster is not settled. Check that it runs and is not being restored or upgraded, that you may manage its "
-    "tasks and settings, and that the successor may work on tasks. "
-    "Candidate users need release 1.9.0. Then try again."
+    "tasks and settings, and that the successor may work on tasks. Candidate users need release 1.9.0. Then try again."
 )
 
 

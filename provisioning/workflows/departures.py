@@ -41,6 +41,7 @@ _UNFINISHED = "Some tasks are not moved yet. Send the request again."
 _NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
 _NO_TIME = "There was no time left to ask this cluster. Try again."
 _MAY_GO_BACK = "This cluster is being restored or upgraded, which could undo a settlement. Try again afterwards."
+_HAS_CHANGED = "This cluster was created, restored or moved during the settlement. Try again."
 # Each kind of item, with the permissions to see it and to decide on it.
 _RIGHTS = {
     "api_credential": (Permission.CREDENTIALS_READ, Permission.API_CREDENTIALS_WRITE),
@@ -131,6 +132,10 @@ def _list_clusters(actor: Actor) -> QuerySet[Cluster]:
     return Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?")
 
 
+def _name_cluster(actor: Actor, row: Cluster) -> str:
+    return row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+
+
 def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: Membership | None) -> list[Leftover]:
     """Return what remains in the clusters, and note the progress if they need more than one request."""
     deadline = time.monotonic() + _SECONDS
@@ -147,6 +152,10 @@ def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: M
             left += found
         else:
             settled.add(name_timeline(row))
+    if not left:
+        # A quick restore may have begun and ended meanwhile, while there was no settlement for it to reopen.
+        changed = [row for row in _list_clusters(actor) if name_timeline(row) not in settled]
+        left = [Leftover("tasks", row.pk, _name_cluster(actor, row), problem=_HAS_CHANGED) for row in changed]
     stored = Departure.objects.filter(pk=departure.pk)
     if time.monotonic() < deadline:
         stored.update(settled_in=[], settling_since=None)
@@ -159,7 +168,7 @@ def _visit_cluster(
     actor: Actor, row: Cluster, departure: Departure, successor: str | None, heir: Membership | None, deadline: float
 ) -> Iterator[Leftover]:
     """Yield what remains or may remain in a cluster. Without a `successor`, change nothing."""
-    name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+    name = _name_cluster(actor, row)
     if row.may_lose_changes:
         yield Leftover("tasks", row.pk, name, problem=_MAY_GO_BACK)
         return

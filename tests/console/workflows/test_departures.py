@@ -1,10 +1,12 @@
 """Tasks follow a person and not an address, and admins settle what a leaver has left. The engine is real."""
 
 import itertools
+import time
 from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
+from django.db.models import F
 from django.utils import timezone
 
 from billing.models import Plan
@@ -218,6 +220,19 @@ def test_a_settlement_asks_a_restored_cluster_again(alice, api, leaver):
     second = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
 
     assert len(second.json()["leftovers"]) == 1
+    assert list_open_departures().exists()
+
+
+def test_a_settlement_notices_a_restore_that_ends_while_it_asks_the_clusters(alice, api, leaver, monkeypatch):
+    def restore_and_read_clock():
+        Cluster.objects.update(timeline=F("timeline") + 1)
+        return time.monotonic()
+
+    monkeypatch.setattr("provisioning.workflows.departures.time", SimpleNamespace(monotonic=restore_and_read_clock))
+
+    response = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, format="json")
+
+    assert len(response.json()["leftovers"]) == 1
     assert list_open_departures().exists()
 
 
