@@ -34,6 +34,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
 )
 from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS
+from provisioning.reconciler.delays import MAX_BACKOFF_SECONDS
 from provisioning.services.stale_database import LONGEST_TRANSACTION
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces, run_when_idle
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
@@ -119,7 +120,9 @@ class IdleSample:
 def _idle(context: BenchContext) -> IdleSample:
     product, seconds = context.product, context.options.minutes * 60
     # The region record keeps being rewritten until the last change is this old.
-    time.sleep(sized(LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS, tiny=0))
+    rewrite_seconds = LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS
+    # Each cluster is also checked once more after its creation, which is no cost of being idle.
+    time.sleep(sized(MAX_BACKOFF_SECONDS + rewrite_seconds, tiny=0))
     offset, before = context.audit.offset(), product.costs()
     with _statements() as counted:
         time.sleep(seconds)
