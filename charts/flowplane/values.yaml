@@ -251,6 +251,7 @@ worker:
 clock:
   # Any number works. A second replica only speeds up failover.
   replicas: 1
+  # Above 4,000 clusters in all regions together, set 640.
   memoryMiB: 384
   cpuMillis: 50
   resources: {}

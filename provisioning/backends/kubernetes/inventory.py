@@ -47,7 +47,7 @@ def take_inventory(api: Api) -> Iterator[FoundCluster]:
     """
     found: defaultdict[UUID, _ClusterParts] = defaultdict(_ClusterParts)
     for kind, prefix in _KIND_PREFIXES:
-        for obj in api.find(kind, selector=MANAGED_SELECTOR, is_metadata_only=True).items:
+        for obj in api.scan(kind, selector=MANAGED_SELECTOR, is_metadata_only=True):
             _add_object(found, kind, prefix, obj)
     for cluster_id, parts in sorted(found.items()):
         since = min(parts.since, default=None)

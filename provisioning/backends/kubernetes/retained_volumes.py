@@ -35,7 +35,7 @@ def list_claimed_volumes(api: Api, cluster_id: UUID) -> list[FoundVolume]:
 
 def list_all_volumes(api: Api) -> list[FoundVolume]:
     """Return all volumes of the region. They lack the labels of their claims, so the server cannot filter them."""
-    return [_describe(volume) for volume in api.find(VOLUME).items]
+    return [_describe(volume) for volume in api.scan(VOLUME)]
 
 
 def _describe(volume: Object) -> FoundVolume:

@@ -118,14 +118,18 @@ class TokenKeys:
     def _update_clusters(self, document: str, digest: str) -> None:
         change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}, "data": {"certs": document}}
         selector = f"{MANAGED_SELECTOR},{COMPONENT}={TOKEN_KEYS}"
+        # The list is finished before the first write, because its next page expires within minutes.
+        outdated = [
+            (str(meta(config_map)["namespace"]), name_in(config_map))
+            for config_map in self._api.scan(CONFIG_MAP, selector=selector, is_metadata_only=True)
+            if annotations_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp")
+        ]
         may_annotate = True
-        for config_map in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
-            if annotations_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp"):
-                # The cluster may have just been deleted.
-                with suppress(ObjectMissing):
-                    namespace = str(meta(config_map)["namespace"])
-                    self._api.merge(CONFIG_MAP, namespace, name_in(config_map), change)
-                    may_annotate = may_annotate and self._annotate_pods(namespace, digest)
+        for namespace, name in outdated:
+            # The cluster may have just been deleted.
+            with suppress(ObjectMissing):
+                self._api.merge(CONFIG_MAP, namespace, name, change)
+                may_annotate = may_annotate and self._annotate_pods(namespace, digest)
 
     def _annotate_pods(self, namespace: str, digest: str) -> bool:
         """Make the kubelets renew these pods' files now, and not within 90 s. Return False if that is not allowed.

@@ -112,6 +112,11 @@ class Api:
         )
         return Listing(tuple(item for page in pages for item in page.items), pages[-1].resource_version)
 
+    def scan(self, kind: Kind, *, selector: str = "", is_metadata_only: bool = False) -> Iterator[Object]:
+        """Yield a kind's objects in all namespaces. Those of thousands of clusters do not fit into memory at once."""
+        for page in self.read_pages(kind, selector=selector, is_metadata_only=is_metadata_only):
+            yield from page.items
+
     def read_pages(
         self, kind: Kind, namespace: str = "", *, selector: str = "", fields: str = "", is_metadata_only: bool = False
     ) -> Iterator[Listing]:

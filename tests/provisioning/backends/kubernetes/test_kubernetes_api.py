@@ -576,3 +576,14 @@ def test_token_keys_are_compared_until_a_comparison_completes_after_the_first_mi
             keys.publish(jwks)
             compared.append(len(server.requests) - before - 1)
     assert compared == [1, 0, 0]
+
+
+def test_a_scan_reads_a_page_only_when_its_objects_are_needed(tmp_path: Path) -> None:
+    first = Reply(body={"metadata": {"continue": "c"}, "items": [{"metadata": {"name": "a"}}]})
+    second = Reply(body={"items": [{"metadata": {"name": "b"}}]})
+    with scripted(first, second) as server:
+        objects = client_of(kubeconfig(tmp_path, server.port)).scan(NAMESPACE)
+
+        requests_by_name = {obj["metadata"]["name"]: len(server.requests) for obj in objects}
+
+    assert requests_by_name == {"a": 1, "b": 2}
