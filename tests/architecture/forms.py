@@ -95,6 +95,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/member-invitations/<uuid:invitation_id>/limits": {"is_limited": "on"},
     "/members/<uuid:membership_id>/limits": {"is_limited": "on"},
     "/groups/<uuid:group_id>/role": {"role": "developer"},
+    "/departures/<uuid:departure_id>": {"successor_id": "nobody"},
     "/groups": {"name": "more"},
     "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
