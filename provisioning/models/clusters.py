@@ -436,6 +436,11 @@ class Cluster(OwnedByOrganization):
         return self.was_healthy and not is_restoring and not self.is_recovering
 
     @property
+    def timeline_name(self) -> str:
+        """The name of its present data among all clusters' timelines, as CLUSTER/TIMELINE."""
+        return f"{self.pk}/{self.timeline}"
+
+    @property
     def awaits_backup(self) -> bool:
         """Whether the data of `data_source` is yet to become the cluster's own: a restore, a copy or a recovery."""
         return self.data_source_id is not None and not self.requires_data and self.deleted_at is None

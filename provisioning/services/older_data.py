@@ -12,11 +12,6 @@ from tenants.services.departures import reopen_departures
 from tenants.services.former_addresses import former_addresses
 
 
-def name_timeline(cluster: Cluster) -> str:
-    """Return "CLUSTER/TIMELINE". A restore begins a new timeline, and brings the old assignees back."""
-    return f"{cluster.pk}/{cluster.timeline}"
-
-
 def reopen_departures_for(row: Cluster) -> None:
     """Reopen the departures that were settled after the time of the cluster's backup."""
     if row.data_source is not None and row.drill_of_id is None:
@@ -26,7 +21,7 @@ def reopen_departures_for(row: Cluster) -> None:
 def forget_lost_moves(row: Cluster, complete_until: datetime | None) -> None:
     """Stop relying on the moves of tasks that a loss of data may have taken, because the timeline stays the same."""
     reopen_departures(row.organization_id, complete_until or row.created_at)
-    place = name_timeline(row)
+    place = row.timeline_name
     remaining = Func(
         F("cleared_in"),
         Value(place),

@@ -18,7 +18,6 @@ from common.errors import ControlPlaneError, InvalidRequest
 from provisioning import selectors
 from provisioning.errors import NoView
 from provisioning.models import Cluster
-from provisioning.services.older_data import name_timeline
 from provisioning.workflows.calls import make_task_mover
 from provisioning.workflows.left_settings import find_settings, list_handed_over, settle_setting
 from provisioning.workflows.task_moves import TaskMover
@@ -146,15 +145,15 @@ def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: M
         settled = set(departure.settled_in)
     left: list[Leftover] = []
     for row in _list_clusters(actor):
-        if name_timeline(row) in settled:
+        if row.timeline_name in settled:
             continue
         if found := list(_visit_cluster(actor, row, departure, successor, heir, deadline)):
             left += found
         else:
-            settled.add(name_timeline(row))
+            settled.add(row.timeline_name)
     if not left:
         # A quick restore may have begun and ended meanwhile, while there was no settlement for it to reopen.
-        changed = [row for row in _list_clusters(actor) if name_timeline(row) not in settled]
+        changed = [row for row in _list_clusters(actor) if row.timeline_name not in settled]
         left = [Leftover("tasks", row.pk, _name_cluster(actor, row), problem=_HAS_CHANGED) for row in changed]
     stored = Departure.objects.filter(pk=departure.pk)
     if time.monotonic() < deadline:

@@ -13,7 +13,6 @@ from django.db.models import F, Func, Value
 
 from common.errors import Conflict, NotFound
 from provisioning.models import Cluster
-from provisioning.services.older_data import name_timeline
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute
 from provisioning.workflows.task_people import digest_of, placeholder_of
 from tenants.models import FormerAddress, Membership
@@ -78,7 +77,8 @@ class TaskMover:
 
     def clear(self, rows: Sequence[FormerAddress]) -> list[FormerAddress]:
         """Take the earlier holders' tasks from reused addresses. Return the rows for which that is unfinished."""
-        place = name_timeline(self.cluster)
+        # A restore begins a new timeline, and brings the old assignees back.
+        place = self.cluster.timeline_name
         unfinished: list[FormerAddress] = []
         cleared = []
         for row in rows:
