@@ -18,7 +18,7 @@ from django.utils.functional import SimpleLazyObject
 
 from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.service import find_rules
-from console.manual.topics import help_url
+from console.manual.topics import ACCOUNT_PAGE, help_url, manual_url
 from console.navigation.links import Link, Navigation
 from console.navigation.tables import ACCOUNT_TABS
 from console.times import zone_named
@@ -110,6 +110,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "reader_zone": reader_zone(request),
         "moment": timezone.now(),
         "company": _company_sign_in(),
+        "account_help_url": partial(manual_url, ACCOUNT_PAGE),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
         "service_rules": find_rules,

@@ -40,6 +40,12 @@ def test_every_page_has_a_topic_and_every_topic_a_page():
     assert [start for start in starts if not any(name.startswith(start) for name in URL_NAMES)] == []
 
 
+def test_the_sign_in_page_leads_to_the_help_for_accounts(client):
+    page = client.get("/accounts/login/").text
+
+    assert '<a href="/manual/docs/run/account.md" rel="noreferrer">Help</a>' in page
+
+
 def test_help_leads_to_the_topic_and_sends_no_referrer(browser, alice):
     link = re.search(r'<a [^>]*id="help".*?>', browser(alice).get("/members").text)[0]
     assert 'href="/manual/docs/run/roles.md"' in link
