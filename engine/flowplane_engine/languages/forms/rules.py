@@ -20,7 +20,8 @@ from flowplane_engine.languages.forms.field_rules import (
     is_empty,
     read_number,
 )
-from flowplane_engine.languages.forms.results import WITHOUT_VALUE, FormFields, NotInForm
+from flowplane_engine.languages.forms.merging import NotInForm
+from flowplane_engine.languages.forms.results import WITHOUT_VALUE, FormFields
 from flowplane_engine.languages.variable_json import merge
 
 if TYPE_CHECKING:

@@ -7,6 +7,7 @@ import msgspec
 
 from flowplane_engine.core.commands.task_work import TaskAction
 from flowplane_engine.languages.forms.results import FormFields
+from flowplane_engine.languages.forms.unfinished import check_unfinished, select_accepted
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASK_QUEUES, Router, Spread
@@ -38,7 +39,12 @@ class TaskDraftCondition(Input, kw_only=True):
 class NewTaskDraft(TaskDraftCondition, kw_only=True):
     """What has been entered so far. It need not meet the form's rules."""
 
-    form_data: Annotated[str, about("The changed fields, as a JSON object in a string.")]
+    form_data: Annotated[
+        str,
+        about(
+            "The changed fields, as a JSON object in a string. A list needs the form's `list_revisions` as `$lists`."
+        ),
+    ]
 
 
 class TaskDraft(Authored):
@@ -59,14 +65,13 @@ async def save_task_draft(request: ViewRequest, body: NewTaskDraft) -> TaskDraft
     if task.form.kind == "missing":
         raise Refused(f"The task's form {task.form.reference!r} is not deployed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     # Otherwise a draft could show the next assignee a false value in a read-only field.
-    # A list that has changed must not cost the other entries. `read_draft` leaves it out.
     with refusing_invalid():
-        FormFields(task.form.schema).merge(task.variables, entries, skips_changed_lists=True)
+        check_unfinished(FormFields(task.form.schema), task.variables, entries)
     kept = _find(request)
     if kept and kept.text == body.form_data:
-        return _describe(request, kept)
+        return _describe(request, task, kept)
     _check_revision(kept, body)
-    return _describe(request, write_note(request, request.key, NoteKind.DRAFT, body.form_data, kept))
+    return _describe(request, task, write_note(request, request.key, NoteKind.DRAFT, body.form_data, kept))
 
 
 @route("POST", "tasks/{task_key}/draft-deletion", proxy_status=HTTPStatus.NO_CONTENT)
@@ -82,8 +87,7 @@ def read_draft(request: ViewRequest, task: TaskContent) -> TaskDraft | None:
     """Return the draft of the task in the path, as far as its form takes it. The form may have changed meanwhile."""
     if (kept := _find(request)) is None:
         return None
-    entries = FormFields(task.form.schema).select_accepted(task.variables, kept.text.encode()).decode()
-    return {**_describe(request, kept), "form_data": entries, "is_partial": entries != kept.text}
+    return _describe(request, task, kept)
 
 
 def _find(request: ViewRequest) -> Note | None:
@@ -100,6 +104,11 @@ def _name_revision(note: Note) -> str:
     return f"{note.id}-{note.revision}"
 
 
-def _describe(request: ViewRequest, note: Note) -> TaskDraft:
-    revision = _name_revision(note)
-    return {**describe_author(request, note), "form_data": note.text, "revision": revision, "is_partial": False}
+def _describe(request: ViewRequest, task: TaskContent, note: Note) -> TaskDraft:
+    entries = select_accepted(FormFields(task.form.schema), task.variables, note.text.encode()).decode()
+    return {
+        **describe_author(request, note),
+        "form_data": entries,
+        "revision": _name_revision(note),
+        "is_partial": entries != note.text,
+    }

@@ -3,7 +3,9 @@
 import json
 
 import pytest
-from flowplane_engine.languages.forms.results import FormFields, NotInForm
+from flowplane_engine.languages.forms.merging import NotInForm
+from flowplane_engine.languages.forms.results import FormFields
+from flowplane_engine.languages.forms.unfinished import check_unfinished, select_accepted
 
 COUNT = {"type": "number", "key": "count"}
 LIST = {"type": "dynamiclist", "isRepeating": True, "components": [COUNT]}
@@ -89,7 +91,7 @@ def test_a_member_or_a_string_is_no_variable(text, used):
 def test_what_remains_of_a_drafts_list_can_be_submitted(draft, written):
     stored = b'{"fixed": [{"count": 7}, {"count": 8}], "lines": [{"count": 9}]}'
 
-    remaining = FORM.select_accepted(stored, json.dumps(draft).encode())
+    remaining = select_accepted(FORM, stored, json.dumps(draft | {"$lists": FORM.list_revisions(stored)}).encode())
 
     assert json.loads(FORM.merge(stored, remaining)) == written
 
@@ -113,9 +115,21 @@ def test_rows_are_not_merged_into_a_list_that_has_changed_since_it_was_shown(cha
 
 @CHANGED_LISTS
 def test_a_draft_loses_only_the_list_that_has_changed(changed):
-    remaining = NESTED.select_accepted(changed, SUBMISSION)
+    remaining = select_accepted(NESTED, changed, SUBMISSION)
 
     assert json.loads(NESTED.merge(changed, remaining)) == json.loads(changed) | {"count": 3}
+
+
+@pytest.mark.parametrize("revisions", [{}, {"$lists": {}}, {"$lists": {"other": "1"}}])
+def test_a_draft_with_a_list_must_name_its_revision(revisions):
+    with pytest.raises(NotInForm, match=r"'order\.lines' lack its revision"):
+        check_unfinished(NESTED, SHOWN, json.dumps(ENTRIES | revisions).encode())
+
+
+def test_a_draft_loses_the_rows_of_a_field_that_has_become_a_list():
+    remaining = select_accepted(NESTED, SHOWN, json.dumps(ENTRIES).encode())
+
+    assert json.loads(remaining) == {"order": {}, "count": 3}
 
 
 def test_a_change_beside_a_list_does_not_refuse_its_rows():

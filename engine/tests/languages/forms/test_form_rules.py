@@ -4,7 +4,7 @@ import json
 from datetime import UTC, datetime
 
 import pytest
-from flowplane_engine.languages.forms.results import NotInForm
+from flowplane_engine.languages.forms.merging import NotInForm
 from flowplane_engine.languages.forms.rules import check_submission
 
 NOW = int(datetime(2030, 6, 15, tzinfo=UTC).timestamp() * 1000)

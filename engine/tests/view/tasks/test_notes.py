@@ -119,19 +119,53 @@ def test_a_draft_leaves_out_what_a_changed_form_does_not_take(office, key, monke
     assert draft["is_partial"]
 
 
+NOTE = {"type": "textfield", "key": "note"}
+
+
+def use_columns(monkeypatch, *columns):
+    rows = {"type": "dynamiclist", "path": "items", "isRepeating": True, "components": columns}
+    monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": [rows, AMOUNT]}))
+
+
 def test_the_rows_of_a_draft_lose_only_the_column_that_was_removed(office, key, monkeypatch):
-    def use_columns(*columns):
-        rows = {"type": "dynamiclist", "path": "items", "isRepeating": True, "components": columns}
-        monkeypatch.setattr("tests.view.tasks.office.SCHEMA", json.dumps({"components": [rows]}))
+    use_columns(monkeypatch, AMOUNT, NOTE)
+    revisions = office.ask(f"tasks/{key}/form")["list_revisions"]
+    entries = {"items": [{"amount": 1, "note": "a"}, {"amount": 2}], "$lists": revisions}
+    office.act(ADA, "PUT", f"tasks/{key}/draft", form_data=json.dumps(entries))
 
-    use_columns(AMOUNT, {"type": "textfield", "key": "note"})
-    office.act(ADA, "PUT", f"tasks/{key}/draft", form_data='{"items": [{"amount": 1, "note": "a"}, {"amount": 2}]}')
+    use_columns(monkeypatch, AMOUNT)
 
-    use_columns(AMOUNT)
+    draft = json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"])
+    assert draft["items"] == [{"$row": None, "amount": 1}, {"$row": None, "amount": 2}]
 
-    assert json.loads(office.ask(f"tasks/{key}/form")["draft"]["form_data"]) == {
-        "items": [{"$row": None, "amount": 1}, {"$row": None, "amount": 2}]
-    }
+
+def test_a_drafts_rows_are_refused_without_the_revision_of_their_list(office, key, monkeypatch):
+    use_columns(monkeypatch, AMOUNT)
+
+    answer = office.act(ADA, "PUT", f"tasks/{key}/draft", form_data='{"items": [{"amount": 1}]}')
+
+    assert answer.status == 400
+    assert "list_revisions" in answer.detail
+    assert stored(office) == ["First", ENTRIES]
+
+
+def test_a_draft_without_rows_needs_no_revision(office, key, monkeypatch):
+    use_columns(monkeypatch, AMOUNT)
+
+    answer = office.act(ADA, "PUT", f"tasks/{key}/draft", form_data='{"amount": 13}')
+
+    assert answer.status == 200
+    assert stored(office) == ["First", '{"amount": 13}']
+
+
+def test_saving_rows_of_a_list_that_has_changed_says_that_they_are_left_out(office, key, monkeypatch):
+    use_columns(monkeypatch, AMOUNT)
+    entries = {"items": [{"amount": 1}], "amount": 13, "$lists": {"items": "an earlier one"}}
+
+    draft = json.loads(office.act(ADA, "PUT", f"tasks/{key}/draft", form_data=json.dumps(entries)).body)
+
+    assert draft["is_partial"]
+    assert json.loads(draft["form_data"]).keys() == {"amount", "$lists"}
 
 
 def test_a_task_has_a_limited_number_of_comments(office, key):

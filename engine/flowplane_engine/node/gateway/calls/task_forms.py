@@ -10,7 +10,8 @@ from flowplane_engine.core.commands.task_work import find_task_for
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.bpmn.assignments import read_attribute
-from flowplane_engine.languages.forms.results import FormFields, NotInForm
+from flowplane_engine.languages.forms.merging import NotInForm
+from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.node.gateway.calls.user_task_rows import UserTaskRow
 from flowplane_engine.protocol.task_forms import ModelForm, TaskContent, describe_unlinked, upload_prefix
 from flowplane_engine.support.references import find_references
