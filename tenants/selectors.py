@@ -153,12 +153,6 @@ def count_members_without_factor(actor: Actor) -> int:
     return Membership.objects.for_organization(actor.organization).exclude(_HAS_FACTOR).count()
 
 
-def has_limited_groups(actor: Actor) -> bool:
-    """Return whether any of the organization's groups has limits. One query."""
-    actor.require(Permission.MEMBERS_READ)
-    return MemberGroup.objects.for_organization(actor.organization).filter(limits__isnull=False).exists()
-
-
 def groups_of(actor: Actor, page: Page) -> Slice[MemberGroup]:
     """Return the organization's groups with `.member_count`, newest first. One query."""
     return slice_newest_first(_groups(actor), page)

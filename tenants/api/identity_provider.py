@@ -18,8 +18,10 @@ from tenants.api.queries import NameQuery
 from tenants.api.response_schema import ResponseSchema
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
+from tenants.models import IdentityProvider
 from tenants.roles import Role
 from tenants.services.federation import domains, identity_providers
+from tenants.services.federation.unlimited_members import warn_of_provider
 
 
 def _text(help_text: str) -> serializers.CharField:
@@ -101,6 +103,11 @@ class IdentityProviderShape(_Settings):
     callback_url = serializers.CharField(help_text="The redirect URI or assertion consumer service.")
     entity_id = serializers.CharField(help_text="Flowplane's SAML entity ID, which also serves its metadata.")
     created_at = serializers.DateTimeField()
+    warnings = serializers.SerializerMethodField(help_text="Says if new members may get more clusters than you intend.")
+
+    def get_warnings(self, provider: IdentityProvider) -> list[str]:
+        """Return the provider's warnings."""
+        return warn_of_provider(provider)
 
 
 class DomainsView(StrictView):
@@ -149,6 +156,8 @@ class VerifyDomainView(StrictView):
 
 class IdentityProviderView(StrictView):
     """The organization's only identity provider."""
+
+    volatile = ("warnings",)
 
     @extend_schema(operation_id="get_identity_provider", responses=IdentityProviderShape)
     def get(self, request: Request) -> Response:

@@ -16,9 +16,11 @@ from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
 from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
+from tenants.models import ScimToken
 from tenants.paging import slice_newest_first
 from tenants.roles import Role
 from tenants.services.federation import scim_tokens
+from tenants.services.federation.unlimited_members import warn_of_tokens
 
 
 class ScimTokenBody(StrictSerializer):
@@ -50,6 +52,12 @@ class ScimTokenShape(ResponseSchema):
     limits = AccessLimits()
     created_at = serializers.DateTimeField()
     last_used_at = serializers.DateTimeField(allow_null=True)
+    warnings = serializers.SerializerMethodField(help_text="Says if new members may get more clusters than you intend.")
+
+    def get_warnings(self, token: ScimToken) -> list[str]:
+        """Return the token's warnings. A list passes those of all its tokens, to save queries."""
+        known = self.context["warnings"] if "warnings" in self.context else warn_of_tokens([token])
+        return list(known.get(token.pk, []))
 
 
 class NewScimTokenShape(ScimTokenShape):
@@ -66,7 +74,8 @@ class ScimTokensView(StrictView):
     def get(self, request: Request) -> Response:
         """List SCIM tokens, newest first."""
         rows = slice_newest_first(scim_tokens.tokens_of(actor_in(request)), self.page)
-        return page_response(rows, lambda row: dict(ScimTokenShape(row).data))
+        context = {"warnings": warn_of_tokens(rows.items)}
+        return page_response(rows, lambda row: dict(ScimTokenShape(row, context=context).data))
 
     @extend_schema(operation_id="create_scim_token", request=ScimTokenBody, responses={201: NewScimTokenShape})
     @idempotent(secret_fields=("token",))
@@ -79,7 +88,7 @@ class ScimTokensView(StrictView):
 class ScimTokenView(StrictView):
     """One SCIM token."""
 
-    volatile = ("last_used_at",)
+    volatile = ("last_used_at", "warnings")
 
     @extend_schema(operation_id="get_scim_token", responses=ScimTokenShape)
     def get(self, request: Request, scim_token_id: UUID) -> Response:

@@ -115,6 +115,27 @@ def test_the_console_warns_until_new_members_are_limited(corp, alice, api, brows
         assert "To prevent that" not in page
 
 
+@pytest.mark.parametrize(("limits", "count"), [(None, 1), (NOTHING, 0)])
+def test_a_program_is_warned_of_a_provider_that_gives_all_clusters(corp, alice, api, limits, count):
+    provider = api(alice).patch(PROVIDER, {"default_limits": limits}, "json").json()
+
+    assert len(provider["warnings"]) == count
+
+
+@pytest.mark.parametrize(("limits", "count"), [(None, 1), (NOTHING, 0)])
+def test_a_program_is_warned_of_a_token_that_gives_all_clusters(contractors, alice, api, limits, count):
+    token = api(alice).post("/api/v1/scim-tokens", {"name": "Directory", "limits": limits}, "json").json()
+
+    assert len(token["warnings"]) == count
+    assert api(alice).get("/api/v1/scim-tokens").json()["items"][0]["warnings"] == token["warnings"]
+
+
+def test_an_organization_without_limited_groups_is_not_warned(alice, api):
+    make_provider(alice)
+
+    assert api(alice).get(PROVIDER).json()["warnings"] == []
+
+
 def test_the_limits_outlast_the_only_scim_token(alice, api):
     for body, expected in (({"limits": NOTHING}, NOTHING), ({}, NOTHING), ({"limits": None}, None), ({}, None)):
         token = api(alice).post("/api/v1/scim-tokens", {"name": "Directory", **body}, "json").json()

@@ -20,6 +20,7 @@ from tenants.federation.saml import describe_certificates
 from tenants.paging import Page
 from tenants.roles import Permission
 from tenants.services.federation import domains, identity_providers
+from tenants.services.federation.unlimited_members import warn_of_provider
 from tenants.services.groups import MAX_GROUPS
 
 _OVERVIEW = "console:company_sign_in"
@@ -42,7 +43,7 @@ def overview(request: HttpRequest, actor: Actor) -> HttpResponse:
         "has_verified_domain": any(row.verified_at for row in rows),
         "provider": provider,
         "certificates": describe_certificates(provider.certificates if provider else ""),
-        "has_limited_groups": selectors.has_limited_groups(actor),
+        "warnings": warn_of_provider(provider) if provider else [],
         "form": form,
         "may_write": Permission.SIGN_IN_WRITE in actor.for_revoking().permissions,
     }

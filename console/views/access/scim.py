@@ -16,7 +16,6 @@ from console.forms.limits import NewMemberLimitsForm
 from console.labels import label_for
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
 from provisioning.selectors import cluster_names
-from tenants import selectors
 from tenants.actor import Actor
 from tenants.limits import Limits
 from tenants.paging import Page, slice_newest_first
@@ -24,6 +23,7 @@ from tenants.roles import Role
 from tenants.services.federation import scim_tokens
 from tenants.services.federation.domains import verified_domains
 from tenants.services.federation.scim_users import users_of
+from tenants.services.federation.unlimited_members import warn_of_tokens
 
 
 class ScimTokenForm(NewMemberLimitsForm):
@@ -51,8 +51,7 @@ def overview(request: HttpRequest, actor: Actor) -> HttpResponse:
         "form": _new_token_form(actor, None) if created else form,
         "secret": created[1] if created else "",
         "tokens": tokens,
-        "has_unlimited_token": any(row.limits is None for row in tokens),
-        "has_limited_groups": selectors.has_limited_groups(actor),
+        "warnings": next(iter(warn_of_tokens(list(tokens)).values()), []),
         "base_url": f"{settings.PUBLIC_URL}/scim/v2",
         "domains": verified_domains(actor.organization),
         "outside": outside.items,
