@@ -83,7 +83,7 @@ class KubernetesProbes:
 
     def discard_volumes(self, test_id: UUID) -> None:
         """See `RegionProbes`."""
-        for volume in self.api.find(VOLUME).items:
+        for volume in self.api.scan(VOLUME):
             claim = value_at(volume, "spec.claimRef") or {}
             is_retained = value_at(volume, "spec.persistentVolumeReclaimPolicy") == "Retain"
             # A driver names a new volume after its claim. Any other volume is a disk that the operator has provided.

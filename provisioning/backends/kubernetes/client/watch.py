@@ -136,18 +136,21 @@ class Reflector(Follower):
                 self.changes.put(error)
 
     def _list(self) -> str:
-        listing = self.api.find(self.kind, selector=CLUSTER, is_metadata_only=True)
-        before, self._known = self._known, {}
-        for obj in listing.items:
-            self._record(obj)
-        for uid, (version, cluster_id) in self._known.items():
-            if before.pop(uid, ("", None))[0] != version:
-                self.changes.put(cluster_id)
-        for _, cluster_id in before.values():
+        # The objects of thousands of clusters do not fit into memory at once. A list that breaks off forgets nothing.
+        unseen = set(self._known)
+        version = ""
+        for page in self.api.read_pages(self.kind, selector=CLUSTER, is_metadata_only=True):
+            version = page.resource_version
+            for obj in page.items:
+                unseen.discard(str(meta(obj)["uid"]))
+                if cluster_id := self._record(obj):
+                    self.changes.put(cluster_id)
+        for uid in unseen:
+            _, cluster_id = self._known.pop(uid)
             self.changes.put(cluster_id)
             if self.kind is NAMESPACE:
                 self.terminating.discard(cluster_id)
-        return listing.resource_version
+        return version
 
     def _handle(self, event: str, obj: Object) -> None:
         cluster_id = self._forget(obj) if event == "DELETED" else self._record(obj)

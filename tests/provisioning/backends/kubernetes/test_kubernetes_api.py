@@ -396,6 +396,26 @@ def test_expired_watch_relists_once_and_reports_the_differences(
         assert len(lists) == 2
 
 
+def test_a_list_that_breaks_off_between_its_pages_misses_no_deletion(tmp_path, monkeypatch):
+    monkeypatch.setattr(watch_module, "JITTER_SECONDS", 0.0)
+    expired = {"code": 410, "reason": "Expired"}
+    first_page = {"metadata": {"resourceVersion": "40", "continue": "next"}, "items": [make_object("c", "1")]}
+    script = (
+        list_reply("5", "a", "b"),
+        Reply(lines=({"type": "ERROR", "object": expired},)),
+        Reply(200, first_page),
+        Reply(410, expired),
+        list_reply("50", "b"),
+        Reply(lines=({"type": "ADDED", "object": make_object("d", "51")},), hangs=True),
+    )
+
+    with scripted(*script) as server, reflector_of(server, tmp_path, NAMESPACE) as reported:
+        changes = list(iter(lambda: str(reported.get()), cluster("d")))
+
+    assert changes[:3] == [cluster("a"), cluster("b"), cluster("c")]
+    assert sorted(changes[3:]) == sorted([cluster("a"), cluster("c")])
+
+
 def test_reflector_failure_stops_the_watch(tmp_path: Path) -> None:
     refused, threads = Reply(403, {"message": 'is forbidden: User "us" cannot list'}), threading.active_count()
     with scripted(refused) as server, pytest.raises(Permanent, match="is not allowed to access"):
