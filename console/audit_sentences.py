@@ -54,6 +54,7 @@ SENTENCES: dict[str, str] = {
     "arrears.warned": "Warned of an overdue invoice",
     "backup.deletion_requested": "Asked to delete a backup",
     "backup.drill_requested": "Asked for a restore test",
+    "backup.found": "Recorded a backup that Flowplane’s database had lost",
     "budget.armed": "Armed the budget",
     "budget.disarmed": "Disarmed the budget",
     "budget.question_answered": "Answered which clusters to suspend for the budget",

@@ -11,6 +11,7 @@ from provisioning.models.clusters import (
     BackupQuerySet,
     Cluster,
     ClusterQuerySet,
+    select_taken_numbers,
 )
 from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
 from provisioning.models.installation import Installation, Orphan
@@ -64,4 +65,5 @@ __all__ = [
     "StoredFolder",
     "TaskSubscription",
     "WaveMember",
+    "select_taken_numbers",
 ]

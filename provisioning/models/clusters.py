@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from functools import cache
 from typing import Any, cast
@@ -45,6 +45,11 @@ MAX_BACKUP_PERIODS = 2
 
 # The numbers of pinned backups. Those of all other backups are Unix times, which are higher.
 PINNED_NUMBERS = range(10**8, 10**9)
+
+
+def select_taken_numbers(numbers: Iterable[int], until: datetime) -> set[int]:
+    """Return the numbers that backups which were requested until a time can have, without the pinned ones."""
+    return {number for number in numbers if PINNED_NUMBERS.stop <= number <= until.timestamp()}
 
 
 # `releases.is_managed` as a filter for clusters and backups.
@@ -441,14 +446,14 @@ class Cluster(OwnedByOrganization):
         return f"{self.pk}/{self.timeline}"
 
     @property
-    def awaits_backup(self) -> bool:
+    def is_loading_backup(self) -> bool:
         """Whether the data of `data_source` is yet to become the cluster's own: a restore, a copy or a recovery."""
         return self.data_source_id is not None and not self.requires_data and self.deleted_at is None
 
     @property
     def may_lose_changes(self) -> bool:
         """Whether a backup's data or a rollback may still replace what the engine serves now."""
-        return self.awaits_backup or self.is_rolling_out
+        return self.is_loading_backup or self.is_rolling_out
 
     @property
     def sleep_obstacle(self) -> str:

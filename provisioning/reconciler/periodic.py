@@ -29,7 +29,7 @@ from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
 from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
 from provisioning.services.operator.lost_withdrawals import list_withdrawals, repeat_withdrawals
-from provisioning.services.stores import store_cleanup
+from provisioning.services.stores import lost_backups, store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import tokens
 
@@ -290,6 +290,7 @@ def _clean_up_folder(row: Cluster) -> None:
         store_cleanup.record_outdated(row)
         return
     folder.delete(plan.expired)
+    lost_backups.record_lost(row, backend.archive(row.pk), plan.backup_numbers)
     if deletes_all:
         if not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
             plan = CleanupPlan(has_more=True, has_chains=True)

@@ -13,7 +13,7 @@ from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.manifests import EPOCH
 from provisioning.domain.enums import BackupReason, BackupState
 from provisioning.domain.releases import Feature, supports
-from provisioning.models import IS_MANAGED, Backup, Cluster
+from provisioning.models import IS_MANAGED, Backup, Cluster, select_taken_numbers
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.roles import Permission
@@ -101,7 +101,17 @@ class StoredBackups:
         """Without an archive, a cleanup is scheduled only while something is left to delete."""
         if not self._cluster.archive_days:
             return self._cluster.cleanup_due_at is not None
-        return bool(self._cluster.cleanup_error or (self._archive_start and self._archive_start <= time))
+        if self._cluster.cleanup_error or (self._archive_start and self._archive_start <= time):
+            return True
+        return self._lost_numbers is None or bool(select_taken_numbers(self._lost_numbers, time))
+
+    @cached_property
+    def _lost_numbers(self) -> set[int] | None:
+        """The stored backups that a restored database lacks until the next cleanup, or None if the store fails."""
+        try:
+            return _open_archive(self._cluster).list_backups() - {it.number for it in self._backups}
+        except (Temporary, Permanent):
+            return None
 
     @cached_property
     def _archive_start(self) -> datetime | None:

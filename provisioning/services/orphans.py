@@ -59,6 +59,9 @@ FOUND_REASON = "These resources were found in the region but belong to no known 
 # The text that inventories report for backups and archives. It is also stored in orphan rows, so it must not change.
 IN_STORE = "Backups in the region's store."
 
+# The error of a backup that only a restore names. It is stored in backup rows, so it must not change.
+LOST_RECORD = "The record of this backup was lost, so the backup may be incomplete."
+
 
 def request_cleanup(cluster_id: UUID) -> None:
     """Make the cleanup of a cluster's folder in the store due. It locks the row: call it before changing backups."""
@@ -345,7 +348,8 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
             organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
         )
         tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
-        row.cleanup_due_at = Now() if row.archive_days else None
+        # The cleanup also finds the cluster's backups.
+        row.cleanup_due_at = Now() if row.archive_days or IN_STORE in entry.found else None
         # A manifest has neither setting, and the team may rely on both.
         row.is_protected = row.stage == Stage.PROD
         if IN_STORE in entry.found:
@@ -525,7 +529,7 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
         release=row.release,
         **backup_numbers(row.size, row.partitions),
         finished_at=Now(),
-        error_message="The record of this backup was lost, so the backup may be incomplete.",
+        error_message=LOST_RECORD,
     )
 
 

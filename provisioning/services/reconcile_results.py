@@ -37,7 +37,7 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     result = restored_history.check_history(inputs, result)
     _mark_damaged_backups(inputs, result)
     # The data can arrive although its operation is cancelled. No settlement can finish while a cluster awaits it.
-    if inputs.row.awaits_backup:
+    if inputs.row.is_loading_backup:
         reopen_departures_for(inputs.row)
     has_caught_up = _has_caught_up(inputs, result)
     if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):

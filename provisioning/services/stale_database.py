@@ -142,6 +142,8 @@ def mark_stale(record: Mapping[str, Any] | None = None, repeat: _Repeat | None =
     Cluster.objects.live().update(
         pause_reason=PauseReason.STALE_DATABASE.value,
         due_at=Now(),
+        # The cleanup finds the backups that this database has lost. An engine may still be writing one.
+        cleanup_due_at=Now() + orphans.FAILED_BACKUP_GRACE,
         fencing_token=_FAST_FORWARDED_TOKEN,
         lease_expires_at=None,
     )

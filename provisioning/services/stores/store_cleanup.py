@@ -1,7 +1,8 @@
 """Schedule the cleanup of each cluster's folder in the backup store, give it its rules, and record its results.
 
 `Cluster.cleanup_due_at` is set only while something may expire: hourly with an archive, and at once when a backup was
-removed, the retention has changed or the cluster is gone. All other clusters cost nothing.
+removed, the retention has changed or the cluster is gone. A restore of the database sets it too, to find lost backups.
+All other clusters cost nothing.
 """
 
 from __future__ import annotations

@@ -16,6 +16,7 @@ from common.errors import Temporary
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.encryption import KEY_ID_BYTES
 from provisioning.backends.engine.stores.manifests import (
+    BACKUP_KEY,
     DAY,
     EPOCH,
     ERASURES_KEY,
@@ -144,6 +145,11 @@ class LogArchive:
         """Return when the chain of the oldest restore point began, even an expired one. None if there is no point."""
         point = _Points(self._bucket, self._cluster_id).first_from(EPOCH)
         return (chain_began_at(point.chain) or EPOCH) if point else None
+
+    def list_backups(self) -> set[int]:
+        """Return the numbers of the backups that have a manifest. One request."""
+        matches = map(BACKUP_KEY.fullmatch, self._bucket.keys(f"{self._cluster_id}/1/"))
+        return {int(match[1]) for match in matches if match}
 
     def find_backup(self, number: int) -> Manifest | None:
         """Return a backup's manifest, unless it is missing, damaged or without a chain. One request."""

@@ -41,6 +41,7 @@ class CleanupPlan:
         has_chains: the folder had segments before this cleanup.
         has_recent: something remains only because an engine or a request may still be working on it.
         has_imports: another cluster's backup remains until it is restored.
+        backup_numbers: the backups that had a folder before this cleanup.
         error_message: why no segment can be deleted, or "".
     """
 
@@ -50,6 +51,7 @@ class CleanupPlan:
     has_chains: bool = False
     has_recent: bool = False
     has_imports: bool = False
+    backup_numbers: frozenset[int] = frozenset()
     error_message: str = ""
 
 
@@ -96,6 +98,7 @@ class StoreFolder:
             has_chains=bool(chains),
             has_imports="imports" in top and rules.is_restoring,
             has_recent=has_new_pin or any(rules.is_backing_up or rules.keeps_new_chain(name) for name in chains),
+            backup_numbers=frozenset(folders),
             error_message=error_message,
         )
 

@@ -39,6 +39,7 @@ DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 POINT_KEY = re.compile(rf"[^/]+/points/({DAY.pattern})/([0-9]{{6}}\.[0-9]{{3}})_({_CHAIN})\.json")
 _SEGMENT = r"([0-9]{6})-[0-9a-f]{16}-[0-9a-f]{16}\.tar\.gz"
 SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN}(?:/index|/cell-[0-9]{{1,2}})?)/{_SEGMENT}")
+BACKUP_KEY = re.compile(r"[^/]+/1/([1-9][0-9]{0,17})/manifest\.json")
 ERASURES_KEY = re.compile(r"[^/]+/erasures/sealed(?:-[0-9]{1,2})?")
 KEY_ID = re.compile(r"[0-9a-f]{16}")
 MAX_KEY_IDS = 20

@@ -1,0 +1,130 @@
+"""Backups that a restored database has lost return to their cluster's list, and keep an erasure from being clean."""
+
+from datetime import UTC, datetime, timedelta
+from importlib import import_module
+
+import pytest
+from django.db import connection
+from django.db.models.functions import Now
+
+from provisioning import services
+from provisioning.domain.enums import BackupReason, BackupState
+from provisioning.models import Backup, Cluster, Installation
+from provisioning.reconciler import periodic
+from provisioning.selectors.erased_backups import StoredBackups
+from provisioning.services import orphans, stale_database
+from tenants.db_time import database_now
+from tenants.models import AuditEvent
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_bucket import manifest_of
+from tests.provisioning.helpers import OPERATOR, create_healthy, reloaded
+from tests.provisioning.rows import make_backup
+
+TAKEN_AT = datetime.now(UTC).replace(microsecond=0) - timedelta(days=20)
+NUMBER = int(TAKEN_AT.timestamp())
+ERASED_AT = TAKEN_AT + timedelta(days=1)
+
+
+@pytest.fixture
+def cluster(alice, region):
+    row = create_healthy(alice, cluster_request())
+    Cluster.objects.update(cleanup_due_at=None)
+    region.store.write(f"{row.pk}/1/{NUMBER}/manifest.json", manifest_of(TAKEN_AT, since=TAKEN_AT, release="1.8.0"))
+    return reloaded(row)
+
+
+def clean_up(cluster):
+    orphans.request_cleanup(cluster.pk)
+    periodic.clean_up_store()
+
+
+def find_remains(alice, cluster):
+    return StoredBackups(alice.actor, reloaded(cluster)).find_before(ERASED_AT)
+
+
+def test_the_cleanup_records_a_lost_backup(cluster):
+    clean_up(cluster)
+
+    backup = Backup.objects.get(cluster=cluster)
+    assert backup.number == NUMBER
+    assert backup.state == BackupState.COMPLETED
+    assert backup.reason == BackupReason.MANUAL
+    assert backup.taken_at == TAKEN_AT
+    assert backup.release_id == "1.8.0"
+
+
+def test_a_lost_backup_is_recorded_once(cluster):
+    clean_up(cluster)
+
+    clean_up(cluster)
+
+    assert AuditEvent.objects.filter(action="backup.found").count() == 1
+
+
+def test_a_found_backup_can_be_deleted_from_the_store(alice, cluster, region):
+    clean_up(cluster)
+
+    services.delete_backup(actor=alice.actor, backup_id=Backup.objects.get(cluster=cluster).pk)
+    periodic.clean_up_regions()
+    clean_up(cluster)
+
+    assert Backup.objects.get(cluster=cluster).state == BackupState.REMOVED
+    assert not region.archive(cluster.pk).list_backups()
+
+
+def test_a_backup_with_a_damaged_manifest_is_recorded_too(cluster, region):
+    region.store.write(f"{cluster.pk}/1/{NUMBER}/manifest.json", b"{")
+
+    clean_up(cluster)
+
+    assert Backup.objects.get(cluster=cluster).release_id == cluster.release_id
+
+
+@pytest.mark.parametrize("name", ["1700000000/snapshot", f"{10**17}/manifest.json", "7/manifest.json"])
+def test_an_unfinished_backup_and_an_impossible_number_are_not_recorded(cluster, region, name):
+    region.store.write(f"{cluster.pk}/1/{name}", manifest_of(TAKEN_AT, since=TAKEN_AT))
+
+    clean_up(cluster)
+
+    assert [it.number for it in Backup.objects.filter(cluster=cluster)] == [NUMBER]
+
+
+@pytest.mark.parametrize(
+    ("message", "expected"), [(orphans.LOST_RECORD, BackupState.COMPLETED), ("It was cancelled.", BackupState.FAILED)]
+)
+def test_only_a_backup_that_failed_for_lack_of_its_record_is_completed(cluster, message, expected):
+    make_backup(cluster, number=NUMBER, state=BackupState.FAILED, error_message=message)
+
+    clean_up(cluster)
+
+    assert Backup.objects.get(cluster=cluster).state == expected
+
+
+def test_an_erasure_is_not_clean_between_a_restore_of_the_database_and_the_cleanup(alice, cluster):
+    stale_database.mark_stale()
+    stale_database.acknowledge(actor=OPERATOR)
+
+    assert find_remains(alice, cluster).clean_at > database_now()
+
+
+def test_an_erasure_is_not_clean_while_the_store_of_an_archive_has_a_lost_backup(alice, cluster):
+    Cluster.objects.filter(pk=cluster.pk).update(archive_days=7, cleanup_due_at=Now())
+
+    assert find_remains(alice, cluster).clean_at > database_now()
+
+
+def test_an_erasure_names_a_found_backup(alice, cluster):
+    clean_up(cluster)
+
+    assert find_remains(alice, cluster).to_delete == [Backup.objects.get(cluster=cluster).pk]
+
+
+@pytest.mark.parametrize(("report", "is_due"), [({"credentials": []}, True), ({}, False)], ids=["restored", "never"])
+def test_the_upgrade_requests_a_cleanup_only_if_the_database_was_ever_restored(cluster, report, is_due):
+    Installation.objects.update_or_create(pk=1, defaults={"report": report})
+    (operation,) = import_module("provisioning.migrations.0076_lost_backups").Migration.operations
+
+    with connection.cursor() as cursor:
+        cursor.execute(operation.sql)
+
+    assert (reloaded(cluster).cleanup_due_at is not None) == is_due
