@@ -129,6 +129,83 @@ def test_variables_with_the_types_of_camunda_7_are_exported_as_their_plain_json(
     assert exported == json.loads(plain)
 
 
+def leave_unsent(scenario, *, minutes, is_copied=True):
+    """Let an instance end whose records the export has not sent for this long."""
+    export = json.loads(scenario.create_export(DESTINATION).body)
+    scenario.database.execute("UPDATE export_positions SET source = ?", (4 if is_copied else 0,))
+    scenario.start()
+    scenario.complete("pay")
+    scenario.database.execute("UPDATE changes SET noted_at = noted_at - ?", (minutes * 60_000,))
+    return export["id"]
+
+
+def delete_history(scenario):
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
+
+
+def list_losses(scenario):
+    return [it for it in scenario.view.exports.find_lags() if it.variant == "loss"]
+
+
+def test_a_paused_export_that_loses_records_is_a_stall(scenario):
+    export_id = leave_unsent(scenario, minutes=2)
+    scenario.request(f"exports/{export_id}", method="PATCH", body={"is_paused": True})
+
+    delete_history(scenario)
+
+    (stall,) = list_losses(scenario)
+    assert stall.reason == "lagging_export"
+    assert "Resume the export" in stall.advice
+
+
+@pytest.mark.parametrize(("minutes", "is_copied"), [(0, True), (2, False)], ids=["a moment ago", "first copy"])
+def test_an_export_that_is_at_work_reports_no_loss(scenario, minutes, is_copied):
+    leave_unsent(scenario, minutes=minutes, is_copied=is_copied)
+
+    delete_history(scenario)
+
+    assert scenario.describe()["lost_count"] == 1
+    assert list_losses(scenario) == []
+
+
+@pytest.mark.parametrize(("hours", "expected"), [(23, 1), (25, 0)])
+def test_a_loss_is_reported_for_a_day_also_after_a_restart(scenario, monkeypatch, hours, expected):
+    leave_unsent(scenario, minutes=2)
+    delete_history(scenario)
+    scenario.restart()
+    later = exporter.read_wall_ms() + hours * 3_600_000
+
+    monkeypatch.setattr(exporter, "read_wall_ms", lambda: later)
+
+    assert len(list_losses(scenario)) == expected
+
+
+@pytest.mark.parametrize(("is_active", "expected"), [(True, 1), (False, 0)], ids=["active", "standby"])
+def test_a_rebuild_of_the_active_view_before_all_is_sent_is_reported_as_a_loss(scenario, is_active, expected):
+    leave_unsent(scenario, minutes=0)
+    if is_active:
+        scenario.view.exports.begin_sending()
+
+    scenario.view.follower._clear()
+
+    assert len(list_losses(scenario)) == expected
+
+
+def test_another_view_takes_over_the_time_of_a_loss(scenario, tmp_path_factory):
+    leave_unsent(scenario, minutes=2)
+    scenario.database.execute("UPDATE export_positions SET sent_count = 1")
+    scenario.restart()
+    delete_history(scenario)
+    (first,) = scenario.view.exports.exporters.values()
+    successor = ExportScenario(tmp_path_factory.mktemp("successor"))
+    successor.create_export(DESTINATION)
+    (second,) = successor.view.exports.exporters.values()
+
+    second.load_position(first.dump_position())
+
+    assert len(list_losses(successor)) == 1
+
+
 def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):
     scenario.create_export(DESTINATION)
     scenario.start()

@@ -14,7 +14,7 @@ import msgspec
 
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.redaction import describe_failure
-from flowplane_engine.support.times import SECOND, describe_duration, to_datetime
+from flowplane_engine.support.times import DAY, SECOND, describe_duration, to_datetime
 from flowplane_engine.view.exports import schemas
 from flowplane_engine.view.exports.progress import ExportState
 from flowplane_engine.view.feeds.journal import COPIED, Position
@@ -53,6 +53,7 @@ class _Replicated(msgspec.Struct):
     sent: list[int]
     is_copying: bool
     lost_count: int
+    lost_at: int | None = None
 
 
 class Exporter:
@@ -111,13 +112,28 @@ class Exporter:
         since = self._follower.progress.now - lag_ms
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
+    def find_loss(self) -> Stall | None:
+        """Return a stall for a day after a loss. It also counts during a pause, in which no lag warns of it."""
+        lost_at = self.journal.find_last_loss(self.export.id)
+        if lost_at is None or (age_ms := read_wall_ms() - lost_at) >= DAY:
+            return None
+        summary = "The destination of an export may lack records"
+        explanation = "The history was rebuilt, or deleted instances, before the export had sent all their records."
+        if self.export.is_paused:
+            advice = "Resume the export, or delete it. This report ends a day after the last loss."
+        else:
+            advice = "Check what the destination lacks. This report ends a day after the last loss."
+        since = self._follower.progress.now - age_ms
+        return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, self.export.id, variant="loss")
+
     def dump_position(self) -> bytes:
         """Return what holds of the position for another file too, or nothing before the export has begun."""
         members = {name: getattr(self._position, name) for name in _SHARED}
         if not any(members.values()):
             return b""
         lost_count = self.journal.count_lost(self.export.id)
-        return msgspec.msgpack.encode(_Replicated(members, self.sent, self._position.is_copying, lost_count))
+        lost_at = self.journal.find_last_loss(self.export.id)
+        return msgspec.msgpack.encode(_Replicated(members, self.sent, self._position.is_copying, lost_count, lost_at))
 
     def load_position(self, content: bytes) -> None:
         """Continue where another view has got to. What lies between two milestones is sent again, with the same ids."""
@@ -128,7 +144,7 @@ class Exporter:
             position.source = position.row = 0
         position.copies_from = position.sent_until
         self.journal.store_position(self.export.id, position)
-        self.journal.store_lost(self.export.id, other.lost_count)
+        self.journal.store_lost(self.export.id, other.lost_count, other.lost_at)
         self.follow_active()
 
     def recall_position(self, content: bytes) -> None:

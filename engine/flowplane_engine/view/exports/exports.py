@@ -55,6 +55,7 @@ class Exports:
         self._journals: dict[type[Journal], Journal] = {}
         self._tasks: dict[Exporter, asyncio.Task[None]] = {}
         self._has_any = asyncio.Event()
+        follower.before_rebuild.append(self._note_rebuild)
         self.reload()
 
     @property
@@ -131,8 +132,9 @@ class Exports:
             await destination.close()
 
     def find_lags(self) -> list[Stall]:
-        """Return a stall for each export that lags."""
-        return [stall for exporter in self.exporters.values() if (stall := exporter.find_lag())]
+        """Return the stalls of the exports that lag, or have lost records."""
+        found = (stall for exporter in self.exporters.values() for stall in (exporter.find_lag(), exporter.find_loss()))
+        return [stall for stall in found if stall]
 
     def begin_sending(self) -> None:
         """Stop being a standby."""
@@ -167,6 +169,12 @@ class Exports:
                 await asyncio.sleep(_CHECK_SECONDS)
         finally:
             self._stop()
+
+    def _note_rebuild(self) -> None:
+        """What a standby has not skipped yet is no loss, because the active view sends it."""
+        if self._is_sending:
+            for journal in self._journals.values():
+                journal.note_rebuild()
 
     def _stop(self, kept: Iterable[Exporter] = ()) -> None:
         for exporter in self._tasks.keys() - kept:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeV
 import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.support.times import MINUTE
 from flowplane_engine.view.feeds.milestones import Milestones
 from flowplane_engine.view.history.tables.database import count_rebuilds, transaction
 
@@ -33,8 +34,15 @@ CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 
     error_at INT, lost_count INT DEFAULT 0);
 """
 # The table of an existing file lacks these columns, and a release without them ignores them.
-_ADDED_COLUMNS: Final = {"rejecting_since": "INT", "sent_until": "TEXT", "copies_from": "TEXT"}
+_ADDED_COLUMNS: Final = {"rejecting_since": "INT", "sent_until": "TEXT", "copies_from": "TEXT", "lost_at": "INT"}
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
+# Only an export that stands still reports its losses. An erasure also deletes what has changed a moment ago, and
+# instances expire during every first copy.
+_NOTE_LOSS: Final = f"""
+UPDATE {{positions}} SET lost_at = strftime('%s') * 1000
+WHERE id = new.id AND (source >= {COPIED} OR sent_until IS NOT NULL) AND strftime('%s') * 1000 - {MINUTE} > (
+    SELECT noted_at FROM {{entries}} WHERE number > new.change ORDER BY number LIMIT 1
+);"""
 
 
 class Subscriber(Protocol):
@@ -136,7 +144,11 @@ class Journal(ABC):
             if not ids or not database.execute(f"SELECT 1 FROM {self.entries}_mark WHERE mark = {mark}").fetchone():
                 self._begin_again(mark)
             marking = "INSERT ON partitions", f"UPDATE {self.entries}_mark SET mark = {mark};"
-            self._replace_triggers([marking, *self._list_triggers(exports)] if ids else [])
+            losing = (
+                f"UPDATE OF lost_count ON {self.positions} WHEN new.lost_count > old.lost_count",
+                _NOTE_LOSS.format(entries=self.entries, positions=self.positions),
+            )
+            self._replace_triggers([marking, losing, *self._list_triggers(exports)] if ids else [])
 
     def read_position(self, export_id: str) -> Position:
         """Return where an export continues."""
@@ -166,9 +178,22 @@ class Journal(ABC):
         query = f"SELECT lost_count FROM {self.positions} WHERE id = ?"
         return int(self.database.execute(query, (export_id,)).fetchone()[0])
 
-    def store_lost(self, export_id: str, count: int) -> None:
-        """Take over the count of another view."""
+    def find_last_loss(self, export_id: str) -> int | None:
+        """Return when the view last deleted records that had been waiting for the export, in the machine's time."""
+        query = f"SELECT lost_at FROM {self.positions} WHERE id = ?"
+        lost_at: int | None = self.database.execute(query, (export_id,)).fetchone()[0]
+        return lost_at
+
+    def note_rebuild(self) -> None:
+        """Note a loss for each export with unsent changes, because the log may no longer have them."""
+        has_unsent = f"change < (SELECT max(number) FROM {self.entries})"
+        self.database.execute(f"UPDATE {self.positions} SET lost_at = strftime('%s') * 1000 WHERE {has_unsent}")
+
+    def store_lost(self, export_id: str, count: int, lost_at: int | None) -> None:
+        """Take over the losses of another view."""
         self.database.execute(f"UPDATE {self.positions} SET lost_count = ? WHERE id = ?", (count, export_id))
+        # The first statement's trigger may have set the present time.
+        self.database.execute(f"UPDATE {self.positions} SET lost_at = ? WHERE id = ?", (lost_at, export_id))
 
     @abstractmethod
     def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:

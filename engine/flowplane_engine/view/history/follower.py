@@ -76,7 +76,7 @@ class Follower:
         rebuilt_at: when a person last asked this process for a rebuild.
         needs_copy: it lacks records that the logs no longer have.
         others: each follows a further log as far as a report says, and returns whether it has got there.
-        before_rebuild: has the last look at the rows that a person's rebuild deletes.
+        before_rebuild: each has a last look at the rows that a person's rebuild deletes.
     """
 
     def __init__(self, database: sqlite3.Connection, progress: Progress, *, was_damaged: bool = False) -> None:
@@ -88,7 +88,7 @@ class Follower:
         self.rebuilt_at = 0
         self.needs_copy = self._is_rebuild_wanted = False
         self.others: list[Callable[[Progress], Awaitable[bool]]] = []
-        self.before_rebuild: Callable[[], None] = lambda: None
+        self.before_rebuild: list[Callable[[], None]] = []
         self._is_other_log = False
         self._stored_at = 0.0
         self._connecting = asyncio.Lock()
@@ -246,7 +246,8 @@ class Follower:
 
     def _clear(self) -> None:
         if not self._is_other_log:
-            self.before_rebuild()
+            for look in self.before_rebuild:
+                look()
         clear_tables(self._database, keeps_sums=not self._is_other_log)
         self._is_other_log = False
         self._should_clear = False

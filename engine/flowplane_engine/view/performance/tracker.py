@@ -52,7 +52,7 @@ class PerformanceTracker:
         self._database = database
         self._follower = follower
         self._store = store
-        follower.before_rebuild = self._sum_latest
+        follower.before_rebuild.append(self._sum_latest)
         self.reload()
 
     def reload(self) -> None:
