@@ -96,7 +96,7 @@ RULES = {
         "cluster.repair_started", "Started a batch operation", lambda body: _type_of(body["action"]), _summarize
     ),
     "stop_repair": Rule("cluster.repair_stopped", "Stopped a batch operation", of_response=_summarize),
-    "rebuild_view": Rule("cluster.view_rebuilt", "Rebuilt a cluster’s history"),
+    "rebuild_view": Rule("cluster.view_rebuilt", "Rebuilt a cluster’s history", needs=Permission.CLUSTERS_DELETE),
     "create_webhook": Rule("cluster.webhook_created", "Created a webhook", of_response=_id_of("webhook"), needs=_READ),
     "change_webhook": Rule("cluster.webhook_changed", "Changed a webhook", _id_of("webhook")),
     "rotate_webhook_secret": Rule("cluster.webhook_secret_rotated", "Rotated a webhook’s secret", _id_of("webhook")),

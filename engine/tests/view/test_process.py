@@ -131,6 +131,8 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         search = client.http.post("variables/search", headers={"authorization": f"Bearer {reader}"})
         assert_refused(search, 401, "only the history")
         assert_refused(client.request("GET", "v2/1", token=reader), 404, "The view has no")
+        writer = issuer.token(aud=[f"{AUDIENCE}/scoped"], scope="workflows:write")
+        assert_refused(client.request("POST", "rebuild", token=writer), 403, "data:erase")
         assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
         assert_refused(post(client, event(1)), 401, "needs an access token")
         assert send(client, event(1), {"authorization": f"Bearer {issuer.token()}"}) == (1, 0)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import MINUTE, to_datetime
@@ -139,7 +140,7 @@ def _describe_minutes(now: int, span: str, activity: _Activity) -> schemas.Minut
     }
 
 
-@route("POST", "rebuild", merge=take_first)
+@route("POST", "rebuild", merge=take_first, credential_needs=Scope.ERASE)
 def rebuild_view(request: ViewRequest) -> schemas.Rebuild:
     """Rebuild the view from the engine's log.
 
