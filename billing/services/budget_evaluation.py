@@ -60,15 +60,19 @@ def evaluate_budgets(*, organization_ids: Collection[UUID], now: datetime) -> li
         budget.due_at = min(now + INTERVAL, Period.at(now).until)
         budget.spent, budget.forecast = statements[key].net, forecasts[key].net
         # An amount means nothing in another currency.
-        budget.evaluated_at = now if statements[key].currency == budget.currency else None
-        if budget.evaluated_at:
+        if statements[key].currency == budget.currency:
+            budget.evaluated_at = now
             _fire_reached(budget, now)
+        elif budget.evaluated_at:
+            budget.evaluated_at = None
+            _announce_outdated(budget, statements[key].currency)
     _save_evaluations(budgets.values())
     return [key for key, budget in budgets.items() if budget.armed_at and _has_fired_suspension(budget, now)]
 
 
 def register_topics() -> None:
-    """Tell the mail queue how to find the threshold of these mails."""
+    """Tell the mail queue how to find the budget or threshold of these mails."""
+    mail.TOPIC_FINDERS[MailKind.BUDGET_OUTDATED] = _find_outdated
     mail.TOPIC_FINDERS[MailKind.BUDGET_THRESHOLD] = _find_topic
 
 
@@ -97,6 +101,21 @@ def _fire(budget: Budget, row: BudgetThreshold, now: datetime) -> None:
     audit.record(SYSTEM, action="budget.threshold_reached", target=budget, changes=changes)
     for address in _list_addresses(row):
         tenancy.queue_mail(kind=MailKind.BUDGET_THRESHOLD, address=address, subject_id=str(row.pk))
+
+
+def _announce_outdated(budget: Budget, billed_currency: str) -> None:
+    subject_id = f"{budget.organization_id} {billed_currency}"
+    for address in list_recipients(budget.organization_id):
+        tenancy.queue_mail(kind=MailKind.BUDGET_OUTDATED, address=address, subject_id=subject_id)
+
+
+def _find_outdated(queued: OutgoingMail) -> mail.MailTopic | None:
+    organization_id, billed_currency = queued.subject_id.split()
+    rows = Budget.objects.filter(organization=UUID(organization_id)).exclude(currency=billed_currency)
+    if (budget := rows.select_related("organization").first()) is None:
+        return None
+    details = {"currency": budget.currency, "billed_currency": billed_currency}
+    return mail.MailTopic(budget.organization.name, f"/budget?organization={organization_id}", details)
 
 
 def _list_addresses(row: BudgetThreshold) -> list[str]:

@@ -28,6 +28,7 @@ class MailKind(models.TextChoices):
     TASKS_WAITING = "tasks_waiting"
     MAINTENANCE = "maintenance"
     BUDGET_THRESHOLD = "budget_threshold"
+    BUDGET_OUTDATED = "budget_outdated"
     DRAFTS_HELD = "drafts_held"
     INVOICE_HELD = "invoice_held"
     INVOICE_ISSUED = "invoice_issued"

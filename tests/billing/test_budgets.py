@@ -100,6 +100,18 @@ def test_a_budget_in_another_currency_fires_nothing(acorn, alice, resource):
     assert evaluate(START) == []
 
 
+def test_one_mail_says_that_a_new_currency_has_switched_a_budget_off(acorn, alice, resource):
+    make_budget(alice, "100 spent tell", amount=4800, now=START)
+    evaluate(START)
+    Budget.objects.update(currency="JPY")
+
+    (message,) = evaluate(START + DAY)
+
+    assert "is now billed in EUR, but its budget is in JPY" in message.body
+    assert message.to == [alice.user.email]
+    assert evaluate(START + 2 * DAY) == []
+
+
 def test_an_armed_budget_prevents_a_change_of_currency(acorn, alice, resource):
     make_budget(alice, "100 spent suspend", now=START, is_armed=True)
 
