@@ -71,6 +71,8 @@ RESTARTS_PER_HOUR = 3
 FAILURES_IN_A_ROW = 3
 EDGE_FIGURES = "edges"
 _MAX_EDGE_AGE = timedelta(minutes=3)
+# Half of the day for which engines can do without new keys for checking tokens.
+_LONG_MAINTENANCE = timedelta(hours=12)
 _HOUR, _DAY = timedelta(hours=1), timedelta(days=1)
 
 _REGION_PATHS: dict[type[Model], str] = {
@@ -430,6 +432,9 @@ OPERATOR_ALERTS = {
     "edge_down": OperatorAlert("Edges down", Region, lambda rows: _with_edge("down", rows), is_urgent=True),
     "edge_crowded": OperatorAlert("Edges crowded", Region, lambda rows: _with_edge("crowded", rows)),
     "waker": OperatorAlert("Wakers failing", Region, lambda rows: _with_edge("lacks_waker", rows), is_urgent=True),
+    "maintenance": OperatorAlert(
+        "Regions long in maintenance", Region, lambda rows: rows.filter(maintenance_since__lt=Now() - _LONG_MAINTENANCE)
+    ),
     "full": OperatorAlert("Regions nearly full", Region, _nearly_full),
     "stale": OperatorAlert("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
     "own_backup": OperatorAlert(

@@ -157,6 +157,7 @@ def break_rows(person):
     rows |= dict.fromkeys(("stale", "own_backup", "authority", "database_key"), installation)
     kept.keep("lacks_key", figures=True)
     rows["cluster_key"] = ClusterKeys.objects.create(cluster=other, fingerprints=["removed"]).cluster
+    rows["maintenance"] = update(draining, maintenance_since=Now() - timedelta(hours=13))
     rows["unverified"] = update(region, unverified_releases=["1.99.0"])
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
     sign_in_outages.record_failure()
@@ -200,7 +201,7 @@ def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settin
     assert rows.keys() == OPERATOR_ALERTS.keys(), "give each alert a row here"
     for name, row in rows.items():
         url, count = tiles[name]
-        slug = "old" if name in ("undrained", "misplaced") else "pretend"
+        slug = "old" if name in ("undrained", "misplaced", "maintenance") else "pretend"
         assert (count, gauges[name, slug if OPERATOR_ALERTS[name].region_path else ""]) == ("1", 1), name
         assert list(site.get(url).context["cl"].result_list) == [row], name
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]

@@ -411,6 +411,14 @@ groups:
           concern: full
           summary: Over 90 % of the memory, CPU or cluster limit of {{ $labels.region }} is allotted.
           runbook: docs/admin/operating.md#regions
+      - alert: FlowplaneMaintenanceTooLong
+        expr: max without (instance, pod) (flowplane_concerns{concern="maintenance"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: maintenance
+          summary: The region {{ $labels.region }} has been in maintenance for over 12 hours, without backups or repairs.
+          runbook: docs/admin/operating.md#maintenance
       - alert: FlowplaneMailUnsent
         expr: max without (instance, pod) (flowplane_concerns{concern="mail"}) > 0
         for: 5m
