@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from typing import Any
 from uuid import UUID
 
 from django.urls import path
@@ -18,7 +19,6 @@ from tenants.api.queries import NameQuery
 from tenants.api.response_schema import ResponseSchema
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
-from tenants.models import IdentityProvider
 from tenants.roles import Role
 from tenants.services.federation import domains, identity_providers
 from tenants.services.federation.unlimited_members import warn_of_provider
@@ -105,7 +105,7 @@ class IdentityProviderShape(_Settings):
     created_at = serializers.DateTimeField()
     warnings = serializers.SerializerMethodField(help_text="Says if new members may get more clusters than you intend.")
 
-    def get_warnings(self, provider: IdentityProvider) -> list[str]:
+    def get_warnings(self, provider: Any) -> list[str]:
         """Return the provider's warnings."""
         return warn_of_provider(provider)
 

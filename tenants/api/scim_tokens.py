@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from typing import Any
 from uuid import UUID
 
 from drf_spectacular.utils import extend_schema
@@ -16,7 +17,6 @@ from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
 from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
-from tenants.models import ScimToken
 from tenants.paging import slice_newest_first
 from tenants.roles import Role
 from tenants.services.federation import scim_tokens
@@ -54,7 +54,7 @@ class ScimTokenShape(ResponseSchema):
     last_used_at = serializers.DateTimeField(allow_null=True)
     warnings = serializers.SerializerMethodField(help_text="Says if new members may get more clusters than you intend.")
 
-    def get_warnings(self, token: ScimToken) -> list[str]:
+    def get_warnings(self, token: Any) -> list[str]:
         """Return the token's warnings. A list passes those of all its tokens, to save queries."""
         known = self.context["warnings"] if "warnings" in self.context else warn_of_tokens([token])
         return list(known.get(token.pk, []))
