@@ -181,9 +181,8 @@ def skip_broken_form(ada):
     ada.page.wait_for_url("**/tasks")
 
 
-def meet_a_changed_list(ada):
-    """A parallel task removes the first row, whose entry must not land in the row that takes its place."""
-    page, form = ada.page, ada.form
+def _open_task_with_list(ada):
+    """Return the address of the opened task, and a function by which a parallel task removes its first row."""
     count = {"type": "number", "key": "count", "label": "Pieces"}
     lines = {"type": "dynamiclist", "path": "lines", "isRepeating": True, "components": [count]}
     schema = write_form([{"type": "textfield", "key": "note", "label": "Note"}, lines])
@@ -194,9 +193,46 @@ def meet_a_changed_list(ada):
     ada.call("instances", definition_key=key, variables={"lines": [{"sku": "a"}, {"sku": "b"}]})
     task = ada.open_newest_task()
     other = ada.call("tasks?sort=newest")["items"][1]["key"]
+    return task, lambda: ada.call(f"tasks/{other}/completion", variables={"lines": [{"sku": "b"}, {"sku": "c"}]})
+
+
+def save_a_changed_list(ada):
+    task, change_list = _open_task_with_list(ada)
+    ada.form.get_by_label("Pieces").first.fill("5")
+    change_list()
+
+    ada.page.get_by_role("link", name="Save for later").click()
+
+    expect(ada.page.locator("#draft-status")).to_contain_text("except for a list that has changed")
+    assert task in ada.page.url
+
+
+def reload_a_draft_whose_list_has_changed(ada):
+    """Nobody has claimed the task, so only the tab has what was typed after the draft."""
+    page, form = ada.page, ada.form
+    task, change_list = _open_task_with_list(ada)
+    form.get_by_label("Pieces").first.fill("5")
+    page.get_by_role("link", name="Save for later").click()
+    page.wait_for_url("**/tasks")
+    ada.user.open(f"{ada.view}/{task}")
+    form.get_by_label("Note").fill("typed later")
+    page.wait_for_function("() => Object.values(sessionStorage).join().includes('typed later')")
+    change_list()
+
+    page.reload()
+
+    expect(form.get_by_label("Note")).to_have_value("typed later")
+    expect(form.get_by_label("Pieces").first).to_have_value("")
+    expect(ada.note).to_contain_text("your entries in it are left out")
+
+
+def meet_a_changed_list(ada):
+    """The entry of a removed row must not land in the row that takes its place."""
+    page, form = ada.page, ada.form
+    task, change_list = _open_task_with_list(ada)
     form.get_by_label("Note").fill("typed")
     form.get_by_label("Pieces").first.fill("5")
-    ada.call(f"tasks/{other}/completion", variables={"lines": [{"sku": "b"}, {"sku": "c"}]})
+    change_list()
 
     ada.submit()
     expect(ada.note).to_contain_text("has changed meanwhile")

@@ -14,7 +14,15 @@ from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.editor_steps import EditorSteps
-from tests.e2e.form_steps import FormUser, fill_in_forms, meet_a_changed_list, open_hostile_form, skip_broken_form
+from tests.e2e.form_steps import (
+    FormUser,
+    fill_in_forms,
+    meet_a_changed_list,
+    open_hostile_form,
+    reload_a_draft_whose_list_has_changed,
+    save_a_changed_list,
+    skip_broken_form,
+)
 from tests.e2e.list_steps import name_new_process, stay_in_a_saved_view
 from tests.e2e.locale_steps import change_many_amounts, fill_in_by_locale
 from tests.e2e.migration_steps import map_renew_and_migrate
@@ -114,8 +122,9 @@ def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
     skip_broken_form(user)
 
 
-def test_a_form_notices_that_its_list_has_changed(ada, cluster_id):
-    meet_a_changed_list(FormUser(ada, cluster_id))
+@pytest.mark.parametrize("steps", [meet_a_changed_list, save_a_changed_list, reload_a_draft_whose_list_has_changed])
+def test_a_form_notices_that_its_list_has_changed(ada, cluster_id, steps):
+    steps(FormUser(ada, cluster_id))
 
 
 @pytest.mark.parametrize("locale", ["de-DE", "en-US"])

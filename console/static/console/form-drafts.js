@@ -4,9 +4,10 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
   const status = document.getElementById("draft-status");
   let { saved, revision } = host.dataset;
   // The tab's entries count unless the cluster has got others since, which this tab has neither loaded nor sent.
-  const isNewer = kept?.form && (!saved || saved === kept.saved || saved === kept.sent);
+  // A draft keeps its revision, but not its text, when the cluster leaves out what no longer fits.
+  const isNewer = kept?.form && (!saved || revision === kept.revision || saved === kept.sent);
   let entries = isNewer ? JSON.stringify(kept.form) : saved;
-  if (kept) keep({ saved, form: isNewer ? kept.form : undefined });
+  if (kept) keep({ revision, form: isNewer ? kept.form : undefined });
 
   const isUnsaved = () => status && entries !== saved && !isClosed();
   const writeBody = () => {
@@ -14,8 +15,10 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
     return new URLSearchParams({ form_data: entries, revision });
   };
 
+  let isPartial = false;
   const showSaved = (omitted) => {
-    status.textContent = omitted ? `Entries saved, except for ${omitted}` : "Entries saved";
+    const lacking = isPartial ? "a list that has changed meanwhile. Load the form again." : omitted;
+    status.textContent = lacking ? `Entries saved, except for ${lacking}` : "Entries saved";
   };
   const noteOmission = (omitted) => {
     if (status?.textContent.startsWith("Entries saved") && !status.textContent.endsWith("a file")) showSaved(omitted);
@@ -28,13 +31,13 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
       const omitted = await collect(isLeaving);
       if (isUnsaved()) {
         const sent = entries;
-        ({ revision } = await post(status.dataset.address, writeBody()));
+        ({ revision, is_partial: isPartial } = await post(status.dataset.address, writeBody()));
         saved = sent;
       }
       if (isClosed()) return true;
-      keep(entries === saved ? { saved, form: undefined } : { saved });
+      keep(entries === saved ? { revision, form: undefined } : { revision });
       if (entries === saved) showSaved(omitted);
-      return !omitted;
+      return !omitted && !isPartial;
     } catch (error) {
       if (isClosed()) return true;
       status.textContent = "Entries not saved";

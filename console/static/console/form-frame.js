@@ -107,8 +107,10 @@
     dropUnmeetableRules();
     inputs.forEach(refuseUnreadable);
     const first = form._getState().initialData;
+    let lacksList = false;
     if (draft) {
-      const changes = formValues.dropChangedLists(formValues.parse(draft), revisions);
+      const changes = formValues.parse(draft);
+      lacksList = formValues.dropChangedLists(changes, revisions);
       form._setState({ data: formValues.applyChanges(schema, structuredClone(first), changes) });
     }
     const listEntries = (now) => formValues.addRevisions(formValues.listChanges(schema, { stored: first, first, now, shown: now }), revisions);
@@ -132,7 +134,7 @@
       isUploading = false;
       if (isUploaded) tell("submitted", { json: formValues.toSubmission(schema, { stored, first, now: form._getState().data, shown }, revisions) });
     });
-    tell("shown");
+    tell("shown", { lacksList });
   };
 
   // The text of a number is data even if it is unreadable, so no value is passed.

@@ -107,12 +107,16 @@ window.formValues = (() => {
   // A row's mark is its place, which means nothing once the list has changed. So changes name each list's revision.
   const addRevisions = (changes, revisions) => (Object.keys(revisions).length ? { ...changes, [LISTS]: revisions } : changes);
 
+  // Returns whether it has removed any entries.
   const dropChangedLists = (changes, revisions) => {
+    let hasDropped = false;
     for (const [path, seen] of Object.entries(changes[LISTS] ?? {})) {
       const names = path.split(".");
-      if (revisions[path] !== seen) delete read(changes, names.slice(0, -1))?.[names.at(-1)];
+      if (revisions[path] === seen || read(changes, names) === undefined) continue;
+      delete read(changes, names.slice(0, -1))[names.at(-1)];
+      hasDropped = true;
     }
-    return changes;
+    return hasDropped;
   };
 
   const toSubmission = (schema, states, revisions) => stringify(addRevisions(listChanges(schema, states, toVariable), revisions));

@@ -126,8 +126,9 @@
       tellTheme();
       tell("show", { schema, variables, listRevisions, isReadOnly, draft: drafts.read() });
     },
-    shown() {
+    shown({ lacksList }) {
       host.dataset.shown = "";
+      if (lacksList) say("A list has changed meanwhile, so your entries in it are left out. Enter them again.");
       drafts.saveSoon();
     },
     failed: ({ reason }) => say(`This form has an error: ${reason}. Ask the form’s author to correct it.`),

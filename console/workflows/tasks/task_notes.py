@@ -60,4 +60,5 @@ def task_draft(page: ViewPage, key: int) -> HttpResponse:
             messages.success(page.request, "The unfinished entries were discarded.")
         return redirect(page.url("task", key, **read_origin(page)))
     body: Json = {"form_data": posted.get("form_data", ""), "expected_revision": posted.get("revision", "")}
-    return JsonResponse({"revision": page.change("save_task_draft", key, body=body)["revision"]})
+    draft = page.change("save_task_draft", key, body=body)
+    return JsonResponse({"revision": draft["revision"], "is_partial": draft["is_partial"]})
