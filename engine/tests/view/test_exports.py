@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from flowplane_engine.languages.variable_types import attach_types
+from flowplane_engine.protocol.messages import LogRange
 from flowplane_engine.view.destinations.search.server import SearchServer
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.history import retention
@@ -147,8 +148,9 @@ def list_losses(scenario):
     return [it for it in scenario.view.exports.find_lags() if it.variant == "loss"]
 
 
-def test_a_paused_export_that_loses_records_is_a_stall(scenario):
-    export_id = leave_unsent(scenario, minutes=2)
+@pytest.mark.parametrize("is_copied", [True, False], ids=["after its first copy", "during it"])
+def test_a_paused_export_that_loses_records_is_a_stall(scenario, is_copied):
+    export_id = leave_unsent(scenario, minutes=0, is_copied=is_copied)
     scenario.request(f"exports/{export_id}", method="PATCH", body={"is_paused": True})
 
     delete_history(scenario)
@@ -180,9 +182,18 @@ def test_a_loss_is_reported_for_a_day_also_after_a_restart(scenario, monkeypatch
     assert len(list_losses(scenario)) == expected
 
 
-@pytest.mark.parametrize(("is_active", "expected"), [(True, 1), (False, 0)], ids=["active", "standby"])
-def test_a_rebuild_of_the_active_view_before_all_is_sent_is_reported_as_a_loss(scenario, is_active, expected):
+@pytest.mark.parametrize(
+    ("is_active", "sent", "expected"),
+    [(True, [59], 1), (True, [], 1), (True, [60], 0), (False, [59], 0)],
+    ids=["before the snapshot", "unknown", "still in the log", "standby"],
+)
+def test_a_rebuild_is_a_loss_only_if_it_skips_unsent_records(scenario, tmp_path, is_active, sent, expected):
     leave_unsent(scenario, minutes=0)
+    (only,) = scenario.view.exports.exporters.values()
+    only.sent = sent
+    for position in (60, 90):
+        (tmp_path / f"{position}.snapshot").touch()
+    scenario.view.follower.progress.logs[1] = LogRange(51, 100, str(tmp_path))
     if is_active:
         scenario.view.exports.begin_sending()
 

@@ -8,6 +8,7 @@ import math
 import sqlite3
 import time
 from dataclasses import replace
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -23,7 +24,7 @@ from flowplane_engine.view.outbound.rules import EXPORT_BACKOFF
 from flowplane_engine.view.stalls.stall import Reason, Stall
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Sequence
 
     from flowplane_engine.view.destinations.base.destination import Destination
     from flowplane_engine.view.destinations.base.export import Dependencies, Export
@@ -125,6 +126,13 @@ class Exporter:
             advice = "Check what the destination lacks. This report ends a day after the last loss."
         since = self._follower.progress.now - age_ms
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, self.export.id, variant="loss")
+
+    def note_rebuild(self, skipped: Sequence[int]) -> None:
+        """Note a loss if the destination may lack records up to these positions, which a rebuild cannot read again."""
+        if not self._position.is_copying and self.journal.find_oldest(self._position) is None:
+            return
+        if any(sent < last for sent, last in zip_longest(self.sent, skipped, fillvalue=0)):
+            self.journal.note_loss(self.export.id)
 
     def dump_position(self) -> bytes:
         """Return what holds of the position for another file too, or nothing before the export has begun."""

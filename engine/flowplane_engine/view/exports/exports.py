@@ -173,8 +173,9 @@ class Exports:
     def _note_rebuild(self) -> None:
         """What a standby has not skipped yet is no loss, because the active view sends it."""
         if self._is_sending:
-            for journal in self._journals.values():
-                journal.note_rebuild()
+            skipped = self._view.follower.list_skipped_by_rebuild()
+            for exporter in self.exporters.values():
+                exporter.note_rebuild(skipped)
 
     def _stop(self, kept: Iterable[Exporter] = ()) -> None:
         for exporter in self._tasks.keys() - kept:

@@ -36,13 +36,13 @@ CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 
 # The table of an existing file lacks these columns, and a release without them ignores them.
 _ADDED_COLUMNS: Final = {"rejecting_since": "INT", "sent_until": "TEXT", "copies_from": "TEXT", "lost_at": "INT"}
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
-# Only an export that stands still reports its losses. An erasure also deletes what has changed a moment ago, and
-# instances expire during every first copy.
+# An export that is at work reports no loss: an erasure also deletes what has changed a moment ago, and instances expire
+# during every copy. A copy that stands still is reported as a lag.
 _NOTE_LOSS: Final = f"""
 UPDATE {{positions}} SET lost_at = strftime('%s') * 1000
-WHERE id = new.id AND (source >= {COPIED} OR sent_until IS NOT NULL) AND strftime('%s') * 1000 - {MINUTE} > (
+WHERE id = new.id AND (id IN ({{paused}}) OR source >= {COPIED} AND strftime('%s') * 1000 - {MINUTE} > (
     SELECT noted_at FROM {{entries}} WHERE number > new.change ORDER BY number LIMIT 1
-);"""
+));"""
 
 
 class Subscriber(Protocol):
@@ -54,6 +54,8 @@ class Subscriber(Protocol):
     def since(self) -> int: ...
     @property
     def includes_variables(self) -> bool: ...
+    @property
+    def is_paused(self) -> bool: ...
 
 
 @dataclass(slots=True)
@@ -144,9 +146,10 @@ class Journal(ABC):
             if not ids or not database.execute(f"SELECT 1 FROM {self.entries}_mark WHERE mark = {mark}").fetchone():
                 self._begin_again(mark)
             marking = "INSERT ON partitions", f"UPDATE {self.entries}_mark SET mark = {mark};"
+            paused = ", ".join(f"'{export.id}'" for export in exports if export.is_paused)
             losing = (
                 f"UPDATE OF lost_count ON {self.positions} WHEN new.lost_count > old.lost_count",
-                _NOTE_LOSS.format(entries=self.entries, positions=self.positions),
+                _NOTE_LOSS.format(entries=self.entries, positions=self.positions, paused=paused),
             )
             self._replace_triggers([marking, losing, *self._list_triggers(exports)] if ids else [])
 
@@ -184,10 +187,10 @@ class Journal(ABC):
         lost_at: int | None = self.database.execute(query, (export_id,)).fetchone()[0]
         return lost_at
 
-    def note_rebuild(self) -> None:
-        """Note a loss for each export with unsent changes, because the log may no longer have them."""
-        has_unsent = f"change < (SELECT max(number) FROM {self.entries})"
-        self.database.execute(f"UPDATE {self.positions} SET lost_at = strftime('%s') * 1000 WHERE {has_unsent}")
+    def note_loss(self, export_id: str) -> None:
+        """Note that an export loses records now, which nobody can count."""
+        query = f"UPDATE {self.positions} SET lost_at = strftime('%s') * 1000 WHERE id = ?"
+        self.database.execute(query, (export_id,))
 
     def store_lost(self, export_id: str, count: int, lost_at: int | None) -> None:
         """Take over the losses of another view."""

@@ -187,6 +187,17 @@ class Follower:
         self._cause_if_empty = None
         self._begin_again()
 
+    def list_skipped_by_rebuild(self) -> list[int]:
+        """Return each partition's last record that a rebuild cannot read, because it begins at a snapshot."""
+        skipped = []
+        for _, log in sorted(self.progress.logs.items()):
+            if log.first <= 1:
+                skipped.append(0)
+                continue
+            usable = (it for it in list_snapshots(Path(log.snapshots)) if it >= log.first - 1)
+            skipped.append(min(usable, default=log.last))
+        return skipped
+
     def _begin_again(self) -> None:
         self._should_clear = True
         self.as_of = 0
