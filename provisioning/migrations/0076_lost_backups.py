@@ -3,9 +3,10 @@
 from django.db import migrations
 
 # The clock process of the previous release would end the cleanup without them, so it is due after that has stopped.
+# A cluster with a log archive gets a cleanup every hour anyway.
 _REQUEST_CLEANUP = """
 UPDATE provisioning_cluster SET cleanup_due_at = now() + interval '1 hour'
-WHERE deleted_at IS NULL AND cleanup_due_at IS NULL
+WHERE deleted_at IS NULL AND archive_days = 0
     AND EXISTS (SELECT FROM provisioning_installation WHERE report <> '{}')
 """
 

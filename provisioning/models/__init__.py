@@ -5,6 +5,7 @@ from provisioning.models.catalogue import BACKEND_NAMES, Channel, Region, Releas
 from provisioning.models.clusters import (
     IS_MANAGED,
     IS_RESTORING,
+    LOST_RECORD,
     MAX_BACKUP_PERIODS,
     PINNED_NUMBERS,
     Backup,
@@ -31,6 +32,7 @@ __all__ = [
     "HAS_REMAINS",
     "IS_MANAGED",
     "IS_RESTORING",
+    "LOST_RECORD",
     "MAX_BACKUP_PERIODS",
     "PINNED_NUMBERS",
     "AlertSubscription",

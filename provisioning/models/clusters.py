@@ -45,6 +45,8 @@ MAX_BACKUP_PERIODS = 2
 
 # The numbers of pinned backups. Those of all other backups are Unix times, which are higher.
 PINNED_NUMBERS = range(10**8, 10**9)
+# The error of a backup that only a restore names. It is stored in backup rows, so it must not change.
+LOST_RECORD = "The record of this backup was lost, so the backup may be incomplete."
 
 
 def select_taken_numbers(numbers: Iterable[int], until: datetime) -> set[int]:

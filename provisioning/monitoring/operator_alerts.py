@@ -433,7 +433,9 @@ OPERATOR_ALERTS = {
     "edge_crowded": OperatorAlert("Edges crowded", Region, lambda rows: _with_edge("crowded", rows)),
     "waker": OperatorAlert("Wakers failing", Region, lambda rows: _with_edge("lacks_waker", rows), is_urgent=True),
     "maintenance": OperatorAlert(
-        "Regions long in maintenance", Region, lambda rows: rows.filter(maintenance_since__lt=Now() - _LONG_MAINTENANCE)
+        "Regions long in maintenance",
+        Region,
+        lambda rows: rows.filter(maintenance_since__lt=Now() - _LONG_MAINTENANCE, lost_since=None),
     ),
     "full": OperatorAlert("Regions nearly full", Region, _nearly_full),
     "stale": OperatorAlert("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),

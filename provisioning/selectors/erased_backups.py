@@ -13,7 +13,7 @@ from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.manifests import EPOCH
 from provisioning.domain.enums import BackupReason, BackupState
 from provisioning.domain.releases import Feature, supports
-from provisioning.models import IS_MANAGED, Backup, Cluster, select_taken_numbers
+from provisioning.models import IS_MANAGED, LOST_RECORD, PINNED_NUMBERS, Backup, Cluster, select_taken_numbers
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.roles import Permission
@@ -37,6 +37,13 @@ def revives_erased_data(source: Cluster, release: str) -> bool:
 
 def _open_archive(cluster: Cluster) -> LogArchive:
     return executor.backend_of(cluster.region.slug, cluster.region.backend).archive(cluster.pk)
+
+
+def _is_leaving(backup: Backup) -> bool:
+    """A backup that only lacks its record stays until somebody deletes it."""
+    if backup.state == BackupState.FAILED:
+        return backup.error_message != LOST_RECORD
+    return backup.state == BackupState.REMOVING
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +110,9 @@ class StoredBackups:
             return self._cluster.cleanup_due_at is not None
         if self._cluster.cleanup_error or (self._archive_start and self._archive_start <= time):
             return True
-        return self._lost_numbers is None or bool(select_taken_numbers(self._lost_numbers, time))
+        if (lost := self._lost_numbers) is None:
+            return True
+        return bool(select_taken_numbers(lost, time)) or any(number in PINNED_NUMBERS for number in lost)
 
     @cached_property
     def _lost_numbers(self) -> set[int] | None:
@@ -123,9 +132,8 @@ class StoredBackups:
     def _estimate_expiries(self) -> dict[UUID, datetime]:
         """Follow the rules of `surplus_backups`."""
         cluster, now = self._cluster, self._now
-        leaving = (BackupState.FAILED, BackupState.REMOVING)
-        expiries = {it.pk: now + _CLEANUP_DELAY for it in self._backups if it.state in leaving}
-        kept = [it for it in self._backups if it.state not in leaving]
+        expiries = {it.pk: now + _CLEANUP_DELAY for it in self._backups if _is_leaving(it)}
+        kept = [it for it in self._backups if not _is_leaving(it)]
         _, tested = max(((it.verified_at, it.pk) for it in kept if it.verified_at), default=(None, None))
         scheduled = [it for it in kept if it.reason == BackupReason.SCHEDULED and cluster.backup_every_hours]
         for newer, backup in enumerate(scheduled):

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Any
 
-from django.db.models import F, Func, Value
+from django.db.models import F, Func, QuerySet, Value
 
 from provisioning.models import Cluster
-from tenants.models import FormerAddress
+from tenants.models import Departure
 from tenants.services.departures import reopen_departures
 from tenants.services.former_addresses import former_addresses
 
@@ -22,10 +23,10 @@ def forget_lost_moves(row: Cluster, complete_until: datetime | None) -> None:
     """Stop relying on the moves of tasks that a loss of data may have taken, because the timeline stays the same."""
     reopen_departures(row.organization_id, complete_until or row.created_at)
     place = row.timeline_name
-    remaining = Func(
-        F("cleared_in"),
-        Value(place),
-        function="array_remove",
-        output_field=FormerAddress._meta.get_field("cleared_in"),
-    )
-    former_addresses(row.organization_id).filter(cleared_in__contains=[place]).update(cleared_in=remaining)
+    _remove_place(former_addresses(row.organization_id), "cleared_in", place)
+    _remove_place(Departure.objects.for_organization(row.organization_id), "settled_in", place)
+
+
+def _remove_place(rows: QuerySet[Any], field: str, place: str) -> None:
+    remaining = Func(F(field), Value(place), function="array_remove", output_field=rows.model._meta.get_field(field))
+    rows.filter(**{f"{field}__contains": [place]}).update(**{field: remaining})

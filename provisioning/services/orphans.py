@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import UUID
 
@@ -22,6 +22,8 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import (
     IS_MANAGED,
+    LOST_RECORD,
+    PINNED_NUMBERS,
     Backup,
     Channel,
     Cluster,
@@ -32,11 +34,13 @@ from provisioning.models import (
     Release,
     SelfTest,
     Size,
+    select_taken_numbers,
 )
 from provisioning.services.older_data import reopen_departures_for
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
+from tenants.db_time import database_now
 from tenants.models import Audience, Closure, ClosureState, Organization
 from tenants.services.organizations import lock_organization
 from tenants.services.revocations import raise_token_version
@@ -58,9 +62,6 @@ FOUND_REASON = "These resources were found in the region but belong to no known 
 
 # The text that inventories report for backups and archives. It is also stored in orphan rows, so it must not change.
 IN_STORE = "Backups in the region's store."
-
-# The error of a backup that only a restore names. It is stored in backup rows, so it must not change.
-LOST_RECORD = "The record of this backup was lost, so the backup may be incomplete."
 
 
 def request_cleanup(cluster_id: UUID) -> None:
@@ -520,7 +521,7 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
         cluster = _build_placeholder(cluster_id, row)
     # Whatever a placeholder has left in the store must stay in the orphan list.
     is_placeholder = cluster.deleted_at is not None and not cluster.was_healthy
-    return Backup(
+    backup = Backup(
         organization_id=row.organization_id,
         cluster=cluster,
         number=backup_number,
@@ -531,6 +532,13 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
         finished_at=Now(),
         error_message=LOST_RECORD,
     )
+    if backup_number in PINNED_NUMBERS:
+        # Only its manifest has its time. Until the cleanup has read that, every erasure and departure counts as later.
+        backup.reason = BackupReason.POINT_IN_TIME.value
+        backup.as_of = row.organization.created_at
+    elif select_taken_numbers([backup_number], database_now()):
+        backup.created_at = datetime.fromtimestamp(backup_number, UTC)
+    return backup
 
 
 def _build_placeholder(cluster_id: UUID, reader: Cluster) -> Cluster:

@@ -65,6 +65,17 @@ def test_a_loss_lets_the_tasks_of_former_members_be_moved_again(site, alice, clu
     assert address.cleared_in == places[1:]
 
 
+def test_a_loss_lets_an_unfinished_settlement_visit_the_cluster_again(site, alice, cluster, lose):
+    url = reverse("admin:action_cluster_continue", args=[cluster.pk])
+    places = [f"{cluster.pk}/0", f"{uuid4()}/0"]
+    Departure.objects.create(organization=alice.organization, pk=uuid4(), settling_since=Now(), settled_in=places)
+    lose()
+
+    confirm(site, url, site.post(url, {"reason": "The disks are gone."}))
+
+    assert Departure.objects.get().settled_in == places[1:]
+
+
 def test_a_loss_is_reported_and_an_operator_continues_after_a_preview(site, alice, browser, cluster, region, lose):
     url = reverse("admin:action_cluster_continue", args=[cluster.pk])
     create_backup(alice, cluster)

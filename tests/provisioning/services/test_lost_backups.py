@@ -1,20 +1,22 @@
 """Backups that a restored database has lost return to their cluster's list, and keep an erasure from being clean."""
 
+import json
 from datetime import UTC, datetime, timedelta
 from importlib import import_module
+from uuid import uuid4
 
 import pytest
-from django.db import connection
+from django.db import connection, transaction
 from django.db.models.functions import Now
 
 from provisioning import services
 from provisioning.domain.enums import BackupReason, BackupState
-from provisioning.models import Backup, Cluster, Installation
+from provisioning.models import LOST_RECORD, PINNED_NUMBERS, Backup, Cluster, ClusterKeys, Installation
 from provisioning.reconciler import periodic
 from provisioning.selectors.erased_backups import StoredBackups
 from provisioning.services import orphans, stale_database
 from tenants.db_time import database_now
-from tenants.models import AuditEvent
+from tenants.models import AuditEvent, Departure, Organization
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import manifest_of
 from tests.provisioning.helpers import OPERATOR, create_healthy, reloaded
@@ -90,7 +92,7 @@ def test_an_unfinished_backup_and_an_impossible_number_are_not_recorded(cluster,
 
 
 @pytest.mark.parametrize(
-    ("message", "expected"), [(orphans.LOST_RECORD, BackupState.COMPLETED), ("It was cancelled.", BackupState.FAILED)]
+    ("message", "expected"), [(LOST_RECORD, BackupState.COMPLETED), ("It was cancelled.", BackupState.FAILED)]
 )
 def test_only_a_backup_that_failed_for_lack_of_its_record_is_completed(cluster, message, expected):
     make_backup(cluster, number=NUMBER, state=BackupState.FAILED, error_message=message)
@@ -119,9 +121,59 @@ def test_an_erasure_names_a_found_backup(alice, cluster):
     assert find_remains(alice, cluster).to_delete == [Backup.objects.get(cluster=cluster).pk]
 
 
+def test_a_found_backup_is_checked_for_its_keys(cluster):
+    ClusterKeys.objects.update_or_create(cluster=cluster, defaults={"checked_at": Now(), "due_at": ERASED_AT})
+
+    clean_up(cluster)
+
+    keys = ClusterKeys.objects.get(cluster=cluster)
+    assert keys.checked_at is None
+    assert ERASED_AT < keys.due_at <= database_now()
+
+
+def find_lost_restore(cluster, region, number):
+    """The cluster was restored to `TAKEN_AT` after the database's copy."""
+    Organization.objects.filter(pk=cluster.organization_id).update(created_at=TAKEN_AT - timedelta(days=100))
+    manifest = json.loads(manifest_of(ERASED_AT, since=TAKEN_AT)) | {"until": NUMBER * 1000}
+    region.store.write(f"{cluster.pk}/1/{number}/manifest.json", json.dumps(manifest).encode())
+    with transaction.atomic():
+        orphans.follow_manifest(reloaded(cluster), {"data_epoch": 9, "data_source": f"{cluster.pk}/{number}"})
+    return Backup.objects.get(cluster=cluster, number=number)
+
+
+SOURCES = pytest.mark.parametrize("number", [1_700_000_000, PINNED_NUMBERS[7]], ids=["backup", "point in time"])
+
+
+@SOURCES
+def test_a_lost_restore_reopens_the_departures_after_its_data(alice, cluster, region, number):
+    Departure.objects.create(pk=uuid4(), organization=alice.organization, email="d@example.com", settled_at=ERASED_AT)
+
+    find_lost_restore(cluster, region, number)
+
+    assert Departure.objects.get(organization=alice.organization).settled_at is None
+
+
+@SOURCES
+def test_an_erasure_names_the_source_of_a_lost_restore(alice, cluster, region, number):
+    source = find_lost_restore(cluster, region, number)
+
+    assert find_remains(alice, cluster).to_delete == [source.pk]
+
+
+def test_the_cleanup_finds_the_time_of_a_lost_point_in_time(cluster, region):
+    source = find_lost_restore(cluster, region, PINNED_NUMBERS[7])
+
+    clean_up(cluster)
+
+    source.refresh_from_db()
+    assert source.state == BackupState.COMPLETED
+    assert source.as_of == TAKEN_AT
+
+
 @pytest.mark.parametrize(("report", "is_due"), [({"credentials": []}, True), ({}, False)], ids=["restored", "never"])
 def test_the_upgrade_requests_a_cleanup_only_if_the_database_was_ever_restored(cluster, report, is_due):
     Installation.objects.update_or_create(pk=1, defaults={"report": report})
+    Cluster.objects.filter(pk=cluster.pk).update(archive_days=0)
     (operation,) = import_module("provisioning.migrations.0076_lost_backups").Migration.operations
 
     with connection.cursor() as cursor:

@@ -100,6 +100,8 @@ class Manifest:
     key_ids: frozenset[str] = frozenset()
     # The engine knew that it left out a part of the history or the outside events.
     has_gap: bool = False
+    # The time of a pinned backup.
+    until: datetime | None = None
 
     @property
     def cells(self) -> int:
@@ -201,6 +203,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         since=_time(archive, "since"),
         segments=_number(archive, "segments"),
         ends=_ends(document),
+        until=None if document.get("until") is None else _time(document, "until"),
         key_ids=_key_ids(_member(document, "cells", list) if version == CELLS_FORMAT else [document]),
         has_gap=any(map(_has_gap, _member(document, "cells", list) if version == CELLS_FORMAT else [document])),
         cell_segments=_cell_segments(document) if version == CELLS_FORMAT else (),
