@@ -179,6 +179,12 @@ def test_a_minority_says_so_and_acknowledges_nothing(cluster):
     assert cluster.wait_for_jobs("pay", keys)
 
 
+def measure_logs(cluster):
+    """Ask each partition's leader. A follower may still report the size from before the last records."""
+    leaders = cluster.leaders().items()
+    return sum(cluster.nodes[node].status()["partitions"][partition - 1]["log_bytes"] for partition, node in leaders)
+
+
 @pytest.mark.parametrize("volumes", sample([1, 3], in_ci=[1]))
 def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster, volumes):
     cluster.deploy()
@@ -188,7 +194,7 @@ def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster, v
         keys += [cluster.create({"padding": "x" * 200_000}) for _ in range(9)]
         cluster.take_snapshots()
     keys += [cluster.create() for _ in range(3)]
-    cluster.wait_until(lambda: cluster.nodes[0].status()["log_bytes"] < 2_400_000)
+    cluster.wait_until(lambda: measure_logs(cluster) < 2_400_000)
 
     for node_id, node in list(cluster.nodes.items())[:volumes]:
         server = node.log_server()
