@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 from msgspec import Raw
 
-from flowplane_engine.languages.forms.merging import NULL, Slot, read_members
+from flowplane_engine.languages.forms.merging import NULL, NotInForm, Slot, read_members
 
 # In a submission: the revision of each list that its form has shown.
 LISTS: Final = "$lists"
@@ -29,7 +29,21 @@ def digest_lists(slot: Slot, stored: dict[str, Raw], above: str = "") -> Iterato
 
 def pop_revisions(entries: dict[str, Raw]) -> dict[str, str]:
     """Remove the revisions from a submission's entries, and return them."""
-    return _read_revisions(entries.pop(LISTS)) if LISTS in entries else {}
+    try:
+        return _read_revisions(entries.pop(LISTS)) if LISTS in entries else {}
+    except msgspec.ValidationError:
+        raise NotInForm(f"The member {LISTS!r} must be a copy of the form's list_revisions.") from None
+
+
+def list_changed(entries: dict[str, Raw], seen: dict[str, str], revisions: dict[str, str]) -> list[str]:
+    """Return the paths of the entered lists that have another revision by now. Raises `NotInForm` for one without."""
+    entered = [path for path in revisions if has_list(entries, path)]
+    if unnamed := [path for path in entered if path not in seen]:
+        raise NotInForm(
+            f"The entries for the list {unnamed[0][:100]!r} lack its revision. "
+            f"Copy the form's list_revisions into form_data as the member {LISTS!r}."
+        )
+    return [path for path in entered if seen[path] != revisions[path]]
 
 
 def has_list(entries: dict[str, Raw], path: str) -> bool:

@@ -8,9 +8,8 @@ from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
-from msgspec import Raw
 
-from flowplane_engine.languages.forms.list_revisions import digest_lists, has_list, pop_revisions
+from flowplane_engine.languages.forms.list_revisions import LISTS, digest_lists, list_changed, pop_revisions
 from flowplane_engine.languages.forms.merging import NotInForm, Slot, merge_members, refusing_malformed, split
 
 # Old files give a button a key too.
@@ -47,14 +46,12 @@ class FormFields:
         """Return the variables that a submission names, with all that it leaves out of them. Raises `NotInForm`."""
         with refusing_malformed():
             given = split(submission)
-            if seen := pop_revisions(given):
-                self._refuse_changed_lists(variables, given, seen)
+            # Programs of earlier releases send no revisions.
+            if LISTS in given:
+                seen = pop_revisions(given)
+                if changed := list_changed(given, seen, self.list_revisions(variables)):
+                    raise NotInForm(f"The list {changed[0][:100]!r} has changed meanwhile. Load the form again.")
             return msgspec.json.encode(merge_members(self.root, split(variables), given, ""))
-
-    def _refuse_changed_lists(self, variables: bytes, given: dict[str, Raw], seen: dict[str, str]) -> None:
-        for path, revision in self.list_revisions(variables).items():
-            if seen.get(path, revision) != revision and has_list(given, path):
-                raise NotInForm(f"The list {path[:100]!r} has changed meanwhile. Load the form again.")
 
     def _note_texts(self, members: dict[str, Any]) -> dict[str, Any]:
         for name, it in members.items():

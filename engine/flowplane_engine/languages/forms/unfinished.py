@@ -7,7 +7,7 @@ from contextlib import suppress
 import msgspec
 from msgspec import Raw
 
-from flowplane_engine.languages.forms.list_revisions import LISTS, has_list, pop_revisions, remove_list
+from flowplane_engine.languages.forms.list_revisions import LISTS, has_list, list_changed, pop_revisions, remove_list
 from flowplane_engine.languages.forms.merging import (
     NULL,
     ROW,
@@ -31,17 +31,9 @@ def check_unfinished(fields: FormFields, variables: bytes, entries: bytes) -> No
     with refusing_malformed():
         given = split(entries)
         seen = pop_revisions(given)
-    for path, revision in fields.list_revisions(variables).items():
-        if not has_list(given, path):
-            continue
-        if path not in seen:
-            raise NotInForm(
-                f"The entries for the list {path[:100]!r} lack its revision. "
-                f"Copy the form's list_revisions into form_data as the member {LISTS!r}."
-            )
-        # A list that has changed must not cost the other entries. `select_accepted` leaves it out.
-        if seen[path] != revision:
-            remove_list(given, path)
+    # A list that has changed must not cost the other entries. `select_accepted` leaves it out.
+    for path in list_changed(given, seen, fields.list_revisions(variables)):
+        remove_list(given, path)
     fields.merge(variables, msgspec.json.encode(given))
 
 

@@ -119,7 +119,7 @@ class Exporter:
         if lost_at is None or (age_ms := read_wall_ms() - lost_at) >= DAY:
             return None
         summary = "The destination of an export may lack records"
-        explanation = "The history was rebuilt, or deleted instances, before the export had sent all their records."
+        explanation = "Instances expired or were erased, or the history was rebuilt, before the export had sent them."
         if self.export.is_paused:
             advice = "Resume the export, or delete it. This report ends a day after the last loss."
         else:

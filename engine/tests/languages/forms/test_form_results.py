@@ -126,6 +126,12 @@ def test_a_draft_with_a_list_must_name_its_revision(revisions):
         check_unfinished(NESTED, SHOWN, json.dumps(ENTRIES | revisions).encode())
 
 
+@pytest.mark.parametrize("revisions", [{}, {"order.linez": "1"}])
+def test_a_submission_with_revisions_must_name_that_of_its_list(revisions):
+    with pytest.raises(NotInForm, match=r"'order\.lines' lack its revision"):
+        NESTED.merge(SHOWN, json.dumps(ENTRIES | {"$lists": revisions}).encode())
+
+
 def test_a_draft_loses_the_rows_of_a_field_that_has_become_a_list():
     remaining = select_accepted(NESTED, SHOWN, json.dumps(ENTRIES).encode())
 
@@ -140,5 +146,5 @@ def test_a_change_beside_a_list_does_not_refuse_its_rows():
 
 @pytest.mark.parametrize("revisions", [b"1", b"[]", b'{"order.lines": 1}'])
 def test_malformed_revisions_are_refused(revisions):
-    with pytest.raises(NotInForm):
+    with pytest.raises(NotInForm, match="list_revisions"):
         NESTED.merge(SHOWN, b'{"$lists": %s}' % revisions)
