@@ -48,11 +48,15 @@ def _is_leaving(backup: Backup) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Remains:
-    """What the store has from before a time. `clean_at` is when the last part that expires is expected to go."""
+    """What the store has from before a time. `clean_at` is when the last part that expires is expected to go.
+
+    `unlisted_count` counts the backups that a restored database lacks until the next cleanup of the store.
+    """
 
     clean_at: datetime | None
     expiring_count: int
     to_delete: list[UUID]
+    unlisted_count: int = 0
 
 
 class StoredBackups:
@@ -83,7 +87,8 @@ class StoredBackups:
         else:
             archive = [self._now + _CLEANUP_DELAY] if pinned is None or self._awaits_cleanup(time) else []
         to_delete = [it for it in older if it not in self._expiries]
-        return Remains(max([*expiries, *archive], default=None), len(expiries), to_delete)
+        unlisted = select_taken_numbers(self._lost_numbers or (), time)
+        return Remains(max([*expiries, *archive], default=None), len(expiries), to_delete, len(unlisted))
 
     def _find_later_pins(self, time: datetime) -> list[Backup] | None:
         """Return the later pinned times that build on a chain from before this time, or None if the store fails."""
@@ -110,13 +115,13 @@ class StoredBackups:
             return self._cluster.cleanup_due_at is not None
         if self._cluster.cleanup_error or (self._archive_start and self._archive_start <= time):
             return True
-        if (lost := self._lost_numbers) is None:
-            return True
-        return bool(select_taken_numbers(lost, time)) or any(number in PINNED_NUMBERS for number in lost)
+        return self._lost_numbers is None or any(number in PINNED_NUMBERS for number in self._lost_numbers)
 
     @cached_property
     def _lost_numbers(self) -> set[int] | None:
         """The stored backups that a restored database lacks until the next cleanup, or None if the store fails."""
+        if not self._cluster.archive_days and self._cluster.cleanup_due_at is None:
+            return set()
         try:
             return _open_archive(self._cluster).list_backups() - {it.number for it in self._backups}
         except (Temporary, Permanent):

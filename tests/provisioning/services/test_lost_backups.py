@@ -9,12 +9,13 @@ import pytest
 from django.db import connection, transaction
 from django.db.models.functions import Now
 
-from provisioning import services
+from provisioning import selectors, services
 from provisioning.domain.enums import BackupReason, BackupState
 from provisioning.models import LOST_RECORD, PINNED_NUMBERS, Backup, Cluster, ClusterKeys, Installation
 from provisioning.reconciler import periodic
 from provisioning.selectors.erased_backups import StoredBackups
 from provisioning.services import orphans, stale_database
+from provisioning.workflows.erasures import add_backups
 from tenants.db_time import database_now
 from tenants.models import AuditEvent, Departure, Organization
 from tests.provisioning.conftest import cluster_request
@@ -102,17 +103,17 @@ def test_only_a_backup_that_failed_for_lack_of_its_record_is_completed(cluster, 
     assert Backup.objects.get(cluster=cluster).state == expected
 
 
-def test_an_erasure_is_not_clean_between_a_restore_of_the_database_and_the_cleanup(alice, cluster):
+@pytest.mark.parametrize("archive_days", [0, 7])
+def test_an_erasure_is_not_clean_between_a_restore_of_the_database_and_the_cleanup(alice, cluster, archive_days):
+    Cluster.objects.filter(pk=cluster.pk).update(archive_days=archive_days)
     stale_database.mark_stale()
     stale_database.acknowledge(actor=OPERATOR)
+    report = {"state": "clean", "log_clean_at": ERASED_AT.isoformat(), "evaluation_count": 0, "notes": []}
 
-    assert find_remains(alice, cluster).clean_at > database_now()
+    add_backups(alice.actor, selectors.cluster(alice.actor, cluster.pk), report)
 
-
-def test_an_erasure_is_not_clean_while_the_store_of_an_archive_has_a_lost_backup(alice, cluster):
-    Cluster.objects.filter(pk=cluster.pk).update(archive_days=7, cleanup_due_at=Now())
-
-    assert find_remains(alice, cluster).clean_at > database_now()
+    assert not report["backups"]["is_clean"]
+    assert "does not list all backups" in report["notes"][0]
 
 
 def test_an_erasure_names_a_found_backup(alice, cluster):
