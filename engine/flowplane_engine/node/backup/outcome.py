@@ -33,6 +33,8 @@ async def run_transfer(kind: str, work: Awaitable[None], seconds: float = TIMEOU
 def explain_failure(kind: str, error: Exception) -> Reason:
     """Return the reason to report for an error, and log one that was not expected."""
     if isinstance(error, TransferFailed):
+        if error.reason is Reason.NODE_FAILED and error.__cause__ is not None:
+            logger.error("%s_broke_off reason=%s", kind, describe_failure(error.__cause__))
         return error.reason
     if isinstance(error, TimeoutError):
         return Reason.TIMED_OUT

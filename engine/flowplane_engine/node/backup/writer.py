@@ -37,7 +37,7 @@ MAX_CHAIN_SEGMENTS: Final = 1440
 MAX_CHAIN_MS: Final = 7 * 24 * 3_600_000
 
 # Together these outlast an election of the log servers.
-_CLUSTER_RETRIES: Final = 8
+_RETRIES: Final = 8
 _RETRY_SECONDS: Final = 2.0
 
 
@@ -65,10 +65,10 @@ class BackupWriter:
             TransferFailed, OSError: the backup was not written.
         """
         with self._archive.explaining_errors():
-            # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
-            retries = _CLUSTER_RETRIES if self._node.layout.is_cluster or self.coordinator else 0
-            for _ in range(retries):
-                with suppress(*EXPORT_ERRORS):
+            # An erasure may truncate the log during an export. In a cluster, a change of leader may interrupt it too.
+            passing = EXPORT_ERRORS if self._node.layout.is_cluster or self.coordinator else (LogDamaged,)
+            for _ in range(_RETRIES):
+                with suppress(*passing):
                     return await self._try_backup(number)
                 await asyncio.sleep(_RETRY_SECONDS)
             return await self._try_backup(number)

@@ -287,3 +287,53 @@ def test_a_wrong_setting_is_named(options, words, capsys):
     stderr = capsys.readouterr().err
     assert words in stderr
     assert "password" not in stderr
+
+
+PAUSES_BEFORE_ITS_ENDS = """
+import asyncio, pathlib
+from flowplane_engine.__main__ import main
+from flowplane_engine.node.backup import writer
+from flowplane_engine.node.backup.attempt import OwnAttempt
+pause = pathlib.Path({pause!r})
+find_ends = OwnAttempt.find_ends
+async def find_ends_later(*arguments, **options):
+    if pause.exists():
+        pause.write_text("reached")
+    while pause.exists():
+        await asyncio.sleep(0.05)
+    return await find_ends(*arguments, **options)
+OwnAttempt.find_ends = find_ends_later
+writer._RETRIES = {retries}
+main()
+"""
+
+
+def back_up_beside_a_truncation(tmp_path, prefix, *, retries):
+    """Truncate the log after the backup's snapshot, as an erasure does. Return the outcome and the node's log."""
+    pause = tmp_path / "pause"
+    pause.touch()
+    program = "-c", PAUSES_BEFORE_ITS_ENDS.format(pause=str(pause), retries=retries)
+    with NodeProcess(tmp_path / "data", *prefix.options, program=program) as node, ThreadPoolExecutor(1) as pool:
+        node.deploy()
+        outcome = pool.submit(back_up, node)
+        node.wait_until(pause.read_text)
+        for variables in ({"padding": "x" * 100_000}, {}):
+            node.create(variables)
+            assert node.request("/snapshot", "POST")[0] == 200
+        node.wait_until(lambda: node.status()["log_bytes"] < 100_000)
+        pause.unlink()
+        return outcome.result(), node.errors
+
+
+def test_a_single_node_repeats_a_backup_whose_log_was_truncated_meanwhile(tmp_path, prefix):
+    outcome, _ = back_up_beside_a_truncation(tmp_path, prefix, retries=1)
+
+    assert outcome == "done"
+    assert prefix.manifest(1)["position"] == 3
+
+
+def test_the_log_names_the_cause_of_a_failed_backup(tmp_path, prefix):
+    outcome, log = back_up_beside_a_truncation(tmp_path, prefix, retries=0)
+
+    assert outcome == "node_failed"
+    assert "backup_broke_off reason=LogDamaged" in log

@@ -79,7 +79,7 @@ def test_a_late_upload_leaves_the_backup_that_another_node_has_finished(tmp_path
 
 
 def test_no_node_writes_a_backup_on_the_word_of_a_leader_without_its_majority(tmp_path, prefix):
-    program = with_limit("flowplane_engine.node.backup.writer", "_CLUSTER_RETRIES", 0)
+    program = with_limit("flowplane_engine.node.backup.writer", "_RETRIES", 0)
     with Cluster(tmp_path, *prefix.options, partitions=1, program=program) as cluster:
         cluster.deploy()
         leader = max(cluster.nodes, key=lambda node_id: find_last_election(cluster.nodes[node_id]))
