@@ -24,7 +24,7 @@ def run(*path, items=6000, text=200, journal=None, is_upgraded=False):
     """Return a view with 50 finished instances and a large one, and its key."""
     scenario = ViewScenario(OTHER, b.process(b.start(), *path), settings=ViewSettings("no/folder", MAX_BYTES))
     if journal:
-        journal(scenario.database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True)])
+        journal(scenario.database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True, is_paused=False)])
         scenario.database.execute(f"UPDATE {journal.positions} SET source = 4")
     finished = [scenario.start(process_id="other") for _ in range(50)]
     for _ in finished:

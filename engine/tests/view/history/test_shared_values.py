@@ -51,7 +51,7 @@ def play(seed, common_format):
     scenario = begin(common_format, sequential=seed % 2)
     journals = (RowJournal, TransitionJournal) if seed % 3 == 0 else ()
     for journal in journals:
-        journal(scenario.database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True)])
+        journal(scenario.database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True, is_paused=False)])
     stored = len(scenario.log)
     scenario.is_following = seed % 3 != 1
     scenario.start(GIVEN)

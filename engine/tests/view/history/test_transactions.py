@@ -44,7 +44,7 @@ def read(database, table):
 def project(batches, size, journals=()):
     database, notes = open_database(":memory:"), set()
     for journal in journals:
-        journal(database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True)])
+        journal(database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True, is_paused=False)])
     Changes(database).report_to([SimpleNamespace(note=lambda *note: notes.add(note))])
     projection = Projection(database)
     for start in range(0, len(batches), size):
