@@ -20,8 +20,8 @@ from embedded.supervision import SKIP_CHECKS
 from tests.config.in_process import run_command
 from tools.testbench import Testbench
 
-# The cluster columns that a restore changes: it pauses each cluster and fences earlier reconciliations.
-PAUSE_COLUMNS = ["hold", "due_at", "lease_epoch", "lease_expires_at"]
+# The cluster columns that a restore changes, to pause it, fence earlier reconciliations and look for lost backups.
+PAUSE_COLUMNS = ["hold", "due_at", "lease_epoch", "lease_expires_at", "cleanup_due_at"]
 # The tables that a restore changes, to record its audit event, mark the database as stale and end all logins.
 CHANGED_TABLES = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation", "tenants_login"}
 
