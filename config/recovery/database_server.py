@@ -171,6 +171,13 @@ class DatabaseServer:
 
         WITH (FORCE) would need an extra privilege to stop an autovacuum. A plain DROP does not (PostgreSQL 16).
         """
+        try:
+            self._terminate_and_drop(database)
+        except errors.ObjectInUse:
+            # An interrupt may have left a connection half open, which showed only after the others were terminated.
+            self._terminate_and_drop(database)
+
+    def _terminate_and_drop(self, database: str) -> None:
         self._query(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s AND usename = current_user",
             database,

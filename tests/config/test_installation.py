@@ -21,7 +21,7 @@ from pyrage import x25519
 from pytest_django.plugin import DjangoDbBlocker
 
 from config import archive
-from config.recovery.database_server import PROCESSES
+from config.recovery.database_server import PROCESSES, DatabaseServer
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.supervision import SKIP_CHECKS
@@ -879,6 +879,24 @@ def test_client_that_connects_during_a_restore_keeps_the_old_database(
     assert process.returncode == 1
     assert "Connected to flowplane: flowplane_app (web; the test" in output
     assert list(tmp_path.iterdir()) == [], "the backup's CA must not be installed either"
+
+
+def test_a_connection_that_shows_late_does_not_keep_the_new_database(installation, unchanged_database):
+    late = []
+
+    class ServerWithLateConnection(DatabaseServer):
+        def _execute(self, statement, *names):
+            if statement.startswith("DROP") and not late:
+                late.append(installation.connect(database=self.new_name))
+            super()._execute(statement, *names)
+
+    with installation.connect(database="postgres") as connection:
+        connection.execute("CREATE DATABASE flowplane_restoring")
+
+        ServerWithLateConnection(connection, "flowplane")._drop("flowplane_restoring")
+
+    late[0].close()
+    assert installation.databases() == {"flowplane"}
 
 
 def test_an_interrupted_restore_cleans_up(installation: Installation, saved: Path, unchanged_database: Any) -> None:
