@@ -170,6 +170,18 @@ def test_an_export_that_is_at_work_reports_no_loss(scenario, minutes, is_copied)
     assert list_losses(scenario) == []
 
 
+@pytest.mark.parametrize(("seconds_after_the_end", "expected"), [(1, 0), (0, 1)])
+def test_a_second_copy_loses_no_instance_that_was_sent_before(scenario, seconds_after_the_end, expected):
+    leave_unsent(scenario, minutes=0, is_copied=False)
+    sent_until = json.dumps([scenario.now + 1000 * seconds_after_the_end])
+    scenario.database.execute("UPDATE export_positions SET sent_until = ?", (sent_until,))
+    scenario.database.execute("DELETE FROM changes")
+
+    delete_history(scenario)
+
+    assert scenario.describe()["lost_count"] == expected
+
+
 @pytest.mark.parametrize(("hours", "expected"), [(23, 1), (25, 0)])
 def test_a_loss_is_reported_for_a_day_also_after_a_restart(scenario, monkeypatch, hours, expected):
     leave_unsent(scenario, minutes=2)

@@ -128,10 +128,11 @@ class Exporter:
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, self.export.id, variant="loss")
 
     def note_rebuild(self, skipped: Sequence[int]) -> None:
-        """Note a loss if the destination may lack records up to these positions, which a rebuild cannot read again."""
+        """Note a loss if the destination lacks what a rebuild cannot bring back, such as records up to `skipped`."""
         if not self._position.is_copying and self.journal.find_oldest(self._position) is None:
             return
-        if any(sent < last for sent, last in zip_longest(self.sent, skipped, fillvalue=0)):
+        skips_unsent = any(sent < last for sent, last in zip_longest(self.sent, skipped, fillvalue=0))
+        if skips_unsent or (self.export.includes_variables and self.journal.has_unsent_values(self._position)):
             self.journal.note_loss(self.export.id)
 
     def dump_position(self) -> bytes:

@@ -26,6 +26,10 @@ _Record = TypeVar("_Record")
 
 # The `source` of a position whose copy has ended.
 COPIED: Final = 4
+# For a trigger on a deleted instance: the destination had all of it before the export's present copy began.
+WAS_SENT: Final = (
+    f"coalesce(old.ended_at < json_extract(sent_until, '$[' || ((old.key >> {PARTITION_SHIFT}) - 1) || ']'), 0)"
+)
 # The mark says how far the journal has followed.
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS {entries}_mark (mark TEXT);
@@ -175,6 +179,10 @@ class Journal(ABC):
         """Return how many changes are still to be sent."""
         query = f"SELECT count(*) FROM {self.entries} WHERE number > ?"
         return int(self.database.execute(query, (position.change,)).fetchone()[0])
+
+    def has_unsent_values(self, _position: Position) -> bool:
+        """Return whether unsent entries have values of variables that a copy of the tables would lack."""
+        return False
 
     def count_lost(self, export_id: str) -> int:
         """Return how many instances the view has deleted before their end was sent."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view.feeds.journal import Journal
+from flowplane_engine.view.feeds.journal import WAS_SENT, Journal
 from flowplane_engine.view.history.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
@@ -20,9 +20,9 @@ _NOTE: Final = """
 DELETE FROM changes WHERE source = {source} AND row = new.rowid AND is_new = {is_new};
 INSERT INTO changes VALUES (NULL, {source}, new.rowid, {is_new}, strftime('%s') * 1000);"""
 _FORGET: Final = "DELETE FROM changes WHERE source = {source} AND row = old.rowid;"
-_COUNT_LOSS: Final = """
+_COUNT_LOSS: Final = f"""
 UPDATE export_positions SET lost_count = lost_count + 1
-WHERE (source = 0 AND row < old.rowid)
+WHERE (source = 0 AND row < old.rowid AND NOT {WAS_SENT})
     OR change < (SELECT max(number) FROM changes WHERE changes.source = 0 AND changes.row = old.rowid);"""
 _COUNT_OMISSION: Final = """
 UPDATE export_positions SET lost_count = lost_count + 1 WHERE source <= 1 OR change < (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.view.feeds.journal import COPIED, Journal
+from flowplane_engine.view.feeds.journal import COPIED, WAS_SENT, Journal
 from flowplane_engine.view.history.large_trees import ON_SHORTENING
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import SMALL_COLLECTION_BYTES
@@ -12,7 +12,7 @@ from flowplane_engine.view.history.tables.values import SMALL_COLLECTION_BYTES
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.view.feeds.journal import Subscriber
+    from flowplane_engine.view.feeds.journal import Position, Subscriber
 
 
 class Note(NamedTuple):
@@ -46,7 +46,7 @@ DELETE FROM transitions WHERE instance = new.instance AND key = new.scope AND ti
 _COUNT_LOSS: Final = f"""
 UPDATE transition_positions SET lost_count = lost_count + 1
 WHERE id = '{{export.id}}' AND (
-    (source < {COPIED} AND row < old.key AND old.ended_at >= {{export.since}})
+    (source < {COPIED} AND row < old.key AND old.ended_at >= {{export.since}} AND NOT {WAS_SENT})
     OR change < (SELECT max(number) FROM transitions WHERE instance = old.key)
 );"""
 _FORGET: Final = "DELETE FROM transitions WHERE instance = old.key;"
@@ -92,6 +92,12 @@ class TransitionJournal(Journal):
     CREATE TABLE IF NOT EXISTS transitions (number INTEGER PRIMARY KEY AUTOINCREMENT, noted_at INT, change TEXT,
         instance INT, key INT, step INT, time INT, name TEXT, value TEXT);
     CREATE INDEX IF NOT EXISTS transitions_by_instance ON transitions (instance, time);"""
+
+    def has_unsent_values(self, position: Position) -> bool:
+        """See `Journal`. The tables have only the latest value of each variable."""
+        query = """SELECT 1 FROM transitions WHERE number > ? AND change = 'set'
+            GROUP BY instance, key, name HAVING count(*) > 1 LIMIT 1"""
+        return bool(self.database.execute(query, (position.change,)).fetchone())
 
     def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
         deleting = "".join(_COUNT_LOSS.format(export=export) for export in exports) + _FORGET

@@ -167,6 +167,21 @@ def test_a_rebuild_from_a_snapshot_starts_nothing_twice_and_warns_of_what_was_no
         assert (ids, "rebuilt before" in hook.state["error"]) == (scenario.list_logged()[key], True)
 
 
+@pytest.mark.parametrize(("values", "expected"), [([1], 0), ([1, 2], 1)], ids=["one value", "an earlier value"])
+def test_a_rebuild_is_a_loss_if_it_drops_an_unsent_value_of_a_variable(scenario, receiver, values, expected):
+    hook = Hook(scenario, receiver, includes_variables=True)
+    key = scenario.start()
+    hook.send()
+    for value in values:
+        scenario.wait(1)
+        scenario.set(key, n=value)
+    scenario.view.exports.begin_sending()
+
+    scenario.view.follower._clear()
+
+    assert len([it for it in scenario.view.exports.find_lags() if it.variant == "loss"]) == expected
+
+
 def test_a_restore_changes_the_source(scenario, receiver):
     hook = Hook(scenario, receiver, includes_history=True, types=["instance.started"])
     scenario.start()
