@@ -224,6 +224,21 @@ def reload_a_draft_whose_list_has_changed(ada):
     expect(form.get_by_label("Note")).to_have_value("typed later")
     expect(form.get_by_label("Pieces").first).to_have_value("")
     expect(ada.note).to_contain_text("your entries in it are left out")
+    page.get_by_role("link", name="Save for later").click()
+    page.wait_for_url("**/tasks")
+
+
+def save_beside_a_changed_list(ada):
+    task, change_list = _open_task_with_list(ada)
+    ada.form.get_by_label("Note").fill("typed")
+    change_list()
+
+    ada.page.get_by_role("link", name="Save for later").click()
+
+    ada.page.wait_for_url("**/tasks")
+    draft = ada.call(f"{task}/form")["draft"]
+    assert not draft["is_partial"]
+    assert json.loads(draft["form_data"])["note"] == "typed"
 
 
 def meet_a_changed_list(ada):

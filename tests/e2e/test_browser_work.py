@@ -21,6 +21,7 @@ from tests.e2e.form_steps import (
     open_hostile_form,
     reload_a_draft_whose_list_has_changed,
     save_a_changed_list,
+    save_beside_a_changed_list,
     skip_broken_form,
 )
 from tests.e2e.list_steps import name_new_process, stay_in_a_saved_view
@@ -122,7 +123,10 @@ def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
     skip_broken_form(user)
 
 
-@pytest.mark.parametrize("steps", [meet_a_changed_list, save_a_changed_list, reload_a_draft_whose_list_has_changed])
+@pytest.mark.parametrize(
+    "steps",
+    [meet_a_changed_list, save_a_changed_list, save_beside_a_changed_list, reload_a_draft_whose_list_has_changed],
+)
 def test_a_form_notices_that_its_list_has_changed(ada, cluster_id, steps):
     steps(FormUser(ada, cluster_id))
 

@@ -113,8 +113,13 @@
       lacksList = formValues.dropChangedLists(changes, revisions);
       form._setState({ data: formValues.applyChanges(schema, structuredClone(first), changes) });
     }
-    const listEntries = (now) => formValues.addRevisions(formValues.listChanges(schema, { stored: first, first, now, shown: now }), revisions);
+    const listEntries = (now) => {
+      const changes = formValues.listChanges(schema, { stored: first, first, now, shown: now });
+      return formValues.addRevisions(formValues.dropUntouchedLists(changes, { first, now }, revisions), revisions);
+    };
     let entries = listEntries(form._getState().data);
+    // Otherwise the page would save the dropped rows again.
+    if (lacksList) tell("changed", { draft: entries });
     form.on("changed", ({ data: now, errors }) => {
       if (!Object.keys(errors).length) tell("valid");
       const before = JSON.stringify(entries);

@@ -107,18 +107,28 @@ window.formValues = (() => {
   // A row's mark is its place, which means nothing once the list has changed. So changes name each list's revision.
   const addRevisions = (changes, revisions) => (Object.keys(revisions).length ? { ...changes, [LISTS]: revisions } : changes);
 
+  const remove = (data, path) => delete read(data, path.slice(0, -1))?.[path.at(-1)];
+
+  // A list that nobody has touched has no entries, which its change could cost.
+  const dropUntouchedLists = (changes, { first, now }, revisions) => {
+    for (const path of Object.keys(revisions).map((it) => it.split("."))) {
+      if (JSON.stringify(read(now, path)) === JSON.stringify(read(first, path))) remove(changes, path);
+    }
+    return changes;
+  };
+
   // Returns whether it has removed any entries.
   const dropChangedLists = (changes, revisions) => {
     let hasDropped = false;
     for (const [path, seen] of Object.entries(changes[LISTS] ?? {})) {
       const names = path.split(".");
       if (revisions[path] === seen || read(changes, names) === undefined) continue;
-      delete read(changes, names.slice(0, -1))[names.at(-1)];
+      remove(changes, names);
       hasDropped = true;
     }
     return hasDropped;
   };
 
   const toSubmission = (schema, states, revisions) => stringify(addRevisions(listChanges(schema, states, toVariable), revisions));
-  return { UNREADABLE, addRevisions, applyChanges, dropChangedLists, isInexact, isUnreadable, listChanges, markRows, parse, toSubmission };
+  return { UNREADABLE, addRevisions, applyChanges, dropChangedLists, dropUntouchedLists, isInexact, isUnreadable, listChanges, markRows, parse, toSubmission };
 })();
