@@ -82,12 +82,15 @@ class StoredBackups:
         older = [it.pk for it in self._backups if it.taken_at <= time or it in (pinned or ())]
         expiries = [self._expiries[it] for it in older if it in self._expiries]
         archived_until = time + timedelta(days=self._cluster.archive_days) + _CLEANUP_DELAY
+        unlisted = select_taken_numbers(self._lost_numbers or (), time)
         if self._cluster.archive_days and archived_until > self._now:
             archive = [archived_until]
+        elif unlisted:
+            # The cleanup that is due will list these backups, and not delete them.
+            archive = []
         else:
             archive = [self._now + _CLEANUP_DELAY] if pinned is None or self._awaits_cleanup(time) else []
         to_delete = [it for it in older if it not in self._expiries]
-        unlisted = select_taken_numbers(self._lost_numbers or (), time)
         return Remains(max([*expiries, *archive], default=None), len(expiries), to_delete, len(unlisted))
 
     def _find_later_pins(self, time: datetime) -> list[Backup] | None:

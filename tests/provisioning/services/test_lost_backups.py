@@ -113,6 +113,7 @@ def test_an_erasure_is_not_clean_between_a_restore_of_the_database_and_the_clean
     add_backups(alice.actor, selectors.cluster(alice.actor, cluster.pk), report)
 
     assert not report["backups"]["is_clean"]
+    assert report["backups"]["clean_at"] is None
     assert "does not list all backups" in report["notes"][0]
 
 
