@@ -10,10 +10,11 @@ from typing import Any, Final
 import msgspec
 from msgspec import Raw
 
+from flowplane_engine.languages.variable_json import split
+
 # In a list's row: the place that it had before, or null for a new one. By default it has not moved.
 ROW: Final = "$row"
 NULL: Final = Raw(b"null")
-split = msgspec.json.Decoder(dict[str, Raw]).decode
 split_rows = msgspec.json.Decoder(list[dict[str, Raw]]).decode
 _split_list = msgspec.json.Decoder(list[Raw]).decode
 

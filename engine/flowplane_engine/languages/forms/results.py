@@ -10,7 +10,8 @@ from typing import Any, Final
 import msgspec
 
 from flowplane_engine.languages.forms.list_revisions import LISTS, digest_lists, list_changed, pop_revisions
-from flowplane_engine.languages.forms.merging import NotInForm, Slot, merge_members, refusing_malformed, split
+from flowplane_engine.languages.forms.merging import NotInForm, Slot, merge_members, refusing_malformed
+from flowplane_engine.languages.variable_json import split
 
 # Old files give a button a key too.
 WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")

@@ -20,10 +20,10 @@ from flowplane_engine.languages.forms.merging import (
     read_members,
     read_rows,
     refusing_malformed,
-    split,
     split_rows,
 )
 from flowplane_engine.languages.forms.results import FormFields
+from flowplane_engine.languages.variable_json import split
 
 
 def check_unfinished(fields: FormFields, variables: bytes, entries: bytes) -> None:

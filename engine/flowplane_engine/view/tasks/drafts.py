@@ -11,7 +11,6 @@ from flowplane_engine.languages.forms.unfinished import check_unfinished, select
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASK_QUEUES, Router, Spread
-from flowplane_engine.protocol.task_forms import TaskContent
 from flowplane_engine.protocol.types import Input, about
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 from flowplane_engine.view.tasks.changes import read_open_task
@@ -64,14 +63,15 @@ async def save_task_draft(request: ViewRequest, body: NewTaskDraft) -> TaskDraft
     task = await read_open_task(request, TaskAction.COMPLETE)
     if task.form.kind == "missing":
         raise Refused(f"The task's form {task.form.reference!r} is not deployed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    fields = FormFields(task.form.schema)
     # Otherwise a draft could show the next assignee a false value in a read-only field.
     with refusing_invalid():
-        check_unfinished(FormFields(task.form.schema), task.variables, entries)
+        check_unfinished(fields, task.variables, entries)
     kept = _find(request)
-    if kept and kept.text == body.form_data:
-        return _describe(request, task, kept)
-    _check_revision(kept, body)
-    return _describe(request, task, write_note(request, request.key, NoteKind.DRAFT, body.form_data, kept))
+    if kept is None or kept.text != body.form_data:
+        _check_revision(kept, body)
+        kept = write_note(request, request.key, NoteKind.DRAFT, body.form_data, kept)
+    return _describe(request, kept, fields, task.variables)
 
 
 @route("POST", "tasks/{task_key}/draft-deletion", proxy_status=HTTPStatus.NO_CONTENT)
@@ -83,11 +83,11 @@ async def delete_task_draft(request: ViewRequest, body: TaskDraftCondition) -> N
         delete_note(request.database, kept)
 
 
-def read_draft(request: ViewRequest, task: TaskContent) -> TaskDraft | None:
+def read_draft(request: ViewRequest, fields: FormFields, variables: bytes) -> TaskDraft | None:
     """Return the draft of the task in the path, as far as its form takes it. The form may have changed meanwhile."""
     if (kept := _find(request)) is None:
         return None
-    return _describe(request, task, kept)
+    return _describe(request, kept, fields, variables)
 
 
 def _find(request: ViewRequest) -> Note | None:
@@ -104,8 +104,8 @@ def _name_revision(note: Note) -> str:
     return f"{note.id}-{note.revision}"
 
 
-def _describe(request: ViewRequest, task: TaskContent, note: Note) -> TaskDraft:
-    entries = select_accepted(FormFields(task.form.schema), task.variables, note.text.encode()).decode()
+def _describe(request: ViewRequest, note: Note, fields: FormFields, variables: bytes) -> TaskDraft:
+    entries = select_accepted(fields, variables, note.text.encode()).decode()
     return {
         **describe_author(request, note),
         "form_data": entries,

@@ -77,12 +77,11 @@ async def _read(request: ViewRequest) -> TaskForm:
         form = content.form
         variables = content.variables
         has_all = True
-        draft = read_draft(request, content)
     else:
         variables, has_all = _read_last_values(request, task)
         form = await load_form(request, find_forms(request, [request.key])[request.key])
-        draft = None
     fields = FormFields(form.schema)
+    draft = read_draft(request, fields, variables) if task["state"] == "open" else None
     if form.kind not in ("none", "external"):
         variables = fields.select_used(variables)
     return {
