@@ -19,7 +19,17 @@ from console.views.access import (
     scim,
     support_access,
 )
-from console.views.cluster import archives, backups, changes, clusters, connect, maintenance, operations, sleep
+from console.views.cluster import (
+    archives,
+    backups,
+    changes,
+    clusters,
+    connect,
+    maintenance,
+    operations,
+    sleep,
+    suspension_schedules,
+)
 from console.workflows import model_forms
 from console.workflows import urls as workflows
 from console.workflows.tasks.task_lists import task_home
@@ -60,8 +70,13 @@ urlpatterns = [
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/apply", maintenance.apply, name="maintenance_apply"),
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/postpone", maintenance.postpone, name="maintenance_postpone"),
     path(f"{_CLUSTER}/sleep", sleep.when_unused, name="cluster_sleep_when_unused"),
-    path(f"{_CLUSTER}/sleep-calendar", sleep.calendar, name="cluster_sleep_calendar"),
-    path(f"{_CLUSTER}/sleep-calendar/remove", sleep.calendar_remove, name="cluster_sleep_calendar_remove"),
+    # The address is that of the REST API, whose names are fixed.
+    path(f"{_CLUSTER}/sleep-calendar", suspension_schedules.schedule, name="cluster_suspension_schedule"),
+    path(
+        f"{_CLUSTER}/sleep-calendar/remove",
+        suspension_schedules.schedule_remove,
+        name="cluster_suspension_schedule_remove",
+    ),
     path(f"{_CLUSTER}/delete", clusters.cluster_delete, name="cluster_delete"),
     path(f"{_CLUSTER}/connect", connect.connect, name="cluster_connect"),
     path(f"{_CLUSTER}/connect/live", connect.connect_live, name="cluster_connect_live"),

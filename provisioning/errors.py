@@ -308,7 +308,7 @@ class ClusterQuarantined(Permanent):
 
 
 class ConfirmationNeeded(Conflict):
-    """A person must confirm that this cluster may sleep."""
+    """A person must confirm that this cluster may sleep, or be suspended by a schedule."""
 
     code = "confirmation_needed"
 

@@ -93,7 +93,9 @@ def parse_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str)
     """Return the hours that somebody has typed. Raises `InvalidRequest`, also if they have no pause."""
     hours = _parse_any_hours(weekdays, starts, ends, time_zone)
     if not hours.share_paused:
-        raise InvalidRequest("These hours leave no time to sleep. Leave out a day, or some hours.", field="ends")
+        raise InvalidRequest(
+            "These hours leave no time for a suspension. Leave out a day, or some hours.", field="ends"
+        )
     return hours
 
 

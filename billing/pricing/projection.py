@@ -27,7 +27,7 @@ _DAY_SECONDS = 86_400
 # Nine of ten normally distributed errors lie within this many standard deviations.
 _DEVIATIONS = 1.645
 # One suspension that lasts makes one day that is run in part. It takes two to make a habit.
-_SLEEPER_PART_DAYS = 2
+_REGULAR_PART_DAYS = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ def project_usage(
     series = _split_history(history, now.astimezone(UTC).date())
     existing = {level.resource_id for level in levels if level.meter is Meter.STORAGE}
     on_demand = {key: sleeper for key in existing if (sleeper := sleepers.get(key))}
-    regular = {key for key in existing - set(sleepers) if series[key, Meter.RUNNING_TIME].is_sleeping_regularly}
+    regular = {key for key in existing - set(sleepers) if series[key, Meter.RUNNING_TIME].pauses_regularly}
     part_time = regular | set(on_demand)
     running = {level.resource_id for level in levels if level.meter is Meter.RUNNING_TIME}
     steady = [level for level in levels if level.meter is not Meter.RUNNING_TIME or level.resource_id not in part_time]
@@ -129,8 +129,8 @@ class _Series:
     total: int = 0
 
     @property
-    def is_sleeping_regularly(self) -> bool:
-        return sum(0 < seconds < _DAY_SECONDS for seconds in self.days[-WEEK:]) >= _SLEEPER_PART_DAYS
+    def pauses_regularly(self) -> bool:
+        return sum(0 < seconds < _DAY_SECONDS for seconds in self.days[-WEEK:]) >= _REGULAR_PART_DAYS
 
 
 def _split_history(history: Sequence[Usage], today: date) -> dict[tuple[UUID, Meter], _Series]:
@@ -151,7 +151,7 @@ def _split_history(history: Sequence[Usage], today: date) -> dict[tuple[UUID, Me
 
 
 def _project_running_time(resource_id: UUID, series: _Series, now: datetime) -> Projection:
-    """Repeat the last week. A calendar does not vary, so earlier weeks only tell how well that has worked."""
+    """Repeat the last week. A schedule does not vary, so earlier weeks only tell how well that has worked."""
     days, ahead = series.days, _count_days_left(now)
     today, *later = (_predict(days[-WEEK:], offset) for offset in range(ahead))
     rest_of_today = min(max(today - series.today, 0), _share_left_of_day(now) * _DAY_SECONDS)

@@ -39,7 +39,7 @@ class Simulation:
 
     period: Period
     fired_at: Mapping[Threshold, datetime]
-    slept_seconds: Mapping[UUID, int]
+    suspended_seconds: Mapping[UUID, int]
     actual_net: int
     net: int
 
@@ -62,7 +62,7 @@ def simulate(rules: BudgetRules, month: PastMonth, development: Collection[UUID]
     until = month.period.until
     net = _price(replay.measured, until)
     replay.fire(until, spent=net, forecast=net)
-    return Simulation(month.period, replay.fired_at, +replay.slept_seconds, _price(month.measured, until), net)
+    return Simulation(month.period, replay.fired_at, +replay.suspended_seconds, _price(month.measured, until), net)
 
 
 def _price(measured: Iterable[tuple[Terms, Sequence[Usage]]], until: datetime) -> int:
@@ -78,7 +78,7 @@ class _Replay:
     measured: list[tuple[Terms, list[Usage]]]
     history: list[Usage]
     fired_at: dict[Threshold, datetime] = field(default_factory=dict)
-    slept_seconds: Counter[UUID] = field(default_factory=Counter)
+    suspended_seconds: Counter[UUID] = field(default_factory=Counter)
 
     def evaluate(self, midnight: datetime, usage: Sequence[Usage]) -> None:
         """Fire the thresholds that are reached as a day begins. What ran for most of that day counts as running."""
@@ -102,7 +102,7 @@ class _Replay:
         for (_, usage), part in zip(self.measured, parts, strict=True):
             for used in part:
                 kept = next(remaining)
-                self.slept_seconds[used.resource_id] += used.quantity - kept.quantity
+                self.suspended_seconds[used.resource_id] += used.quantity - kept.quantity
                 usage.append(kept)
                 self.history.append(kept)
 

@@ -77,7 +77,7 @@ class BudgetRules:
 
 
 @dataclass(frozen=True, slots=True)
-class SleepOrder:
+class SuspensionOrder:
     """A time in which a budget's action suspends development clusters."""
 
     action: BudgetAction
@@ -92,13 +92,13 @@ def describe_action(action: BudgetAction) -> str:
 
 def list_orders(
     rules: BudgetRules, in_force: Iterable[tuple[BudgetAction, datetime]], *, now: datetime, month_ends: datetime
-) -> list[SleepOrder]:
+) -> list[SuspensionOrder]:
     """Return the present or next order of each action, given with the time from which it is in force."""
     orders = []
     for action, since in in_force:
         if action is BudgetAction.SUSPEND:
-            orders.append(SleepOrder(action, since, month_ends))
+            orders.append(SuspensionOrder(action, since, month_ends))
         elif action is BudgetAction.SUSPEND_AT_NIGHT:
             evening, morning = rules.daytime.find_pause(now)
-            orders.append(SleepOrder(action, max(since, evening), min(morning, month_ends)))
+            orders.append(SuspensionOrder(action, max(since, evening), min(morning, month_ends)))
     return [order for order in orders if order.since < order.until]

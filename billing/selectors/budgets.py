@@ -11,7 +11,7 @@ from django.db.models import F, Q, QuerySet
 from billing.enums import BudgetAction
 from billing.models import Budget, BudgetThreshold
 from billing.pricing.periods import Period
-from billing.pricing.thresholds import BudgetRules, SleepOrder, Threshold, list_orders
+from billing.pricing.thresholds import BudgetRules, SuspensionOrder, Threshold, list_orders
 from billing.selectors.accounts import load_currencies
 from billing.selectors.forecast import Forecast, forecast_months
 from common.errors import NotFound
@@ -85,7 +85,7 @@ def list_open_questions(budget: Budget, now: datetime) -> list[BudgetThreshold]:
     return [row for row in asking if row.find_firing(now) and row.answered_at is None]
 
 
-def list_sleep_orders(organization_id: UUID, now: datetime) -> list[SleepOrder]:
+def list_suspension_orders(organization_id: UUID, now: datetime) -> list[SuspensionOrder]:
     """Return the present and next times in which the organization's budget suspends development clusters."""
     budget = list_armed_budgets().filter(organization_id=organization_id).prefetch_related("thresholds").first()
     if budget is None or budget.armed_at is None:

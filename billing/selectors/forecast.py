@@ -62,9 +62,9 @@ def _split_by_month(since: datetime, until: datetime) -> Iterator[tuple[datetime
 
 
 def estimate_saving(
-    organization_id: UUID, resource_id: UUID, size: str, *, share_asleep: float, now: datetime
+    organization_id: UUID, resource_id: UUID, size: str, *, share_paused: float, now: datetime
 ) -> tuple[int, str]:
-    """Return how much less a month costs if a resource sleeps for a share of it instead of never, and the currency.
+    """Return how much less a month costs if a resource pauses for a share of it instead of never, and the currency.
 
     The organization's other resources count as they run now, because they share the tiers and the commitment.
     """
@@ -82,7 +82,7 @@ def estimate_saving(
         running = Usage(resource_id, Meter.RUNNING_TIME, size, round(share * seconds))
         return _sum(rate(terms, [*others, running], until=period.until))
 
-    return price(1) - price(1 - share_asleep), currency
+    return price(1) - price(1 - share_paused), currency
 
 
 def price_further_usage(

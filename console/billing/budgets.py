@@ -16,8 +16,8 @@ from common.errors import InvalidRequest
 from console.billing.budget_form import BudgetForm
 from console.context import reader_zone
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
-from provisioning.selectors import sleep
-from provisioning.services.cluster.sleep_requests import answer_budget
+from provisioning.selectors import suspensions
+from provisioning.services.cluster.suspension_requests import answer_budget
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.roles import Permission
@@ -55,14 +55,14 @@ def budget_edit(request: HttpRequest, actor: Actor) -> HttpResponse:
 def budget_simulation(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Show what the budget would have done last month. Only this page can arm it."""
     budget, now = read.get_budget(actor), database_now()
-    simulation = sleep.simulate_budget(budget, now)
+    simulation = suspensions.simulate_budget(budget, now)
     context = {
         "budget": budget,
         "report": read.report_budget(budget, now),
         "result": simulation.result,
         "firings": [(rule, simulation.result.fired_at.get(rule)) for rule in budget.rules.thresholds],
-        "slept": simulation.slept,
-        "development": sleep.list_development_clusters(actor),
+        "suspended": simulation.suspended,
+        "development": suspensions.list_development_clusters(actor),
     }
     return render(request, "console/billing/budget_simulation.html", context)
 
@@ -101,7 +101,7 @@ def budget_question(request: HttpRequest, actor: Actor) -> HttpResponse:
         return redirect("console:budget")
     context = {
         "report": read.report_budget(budget, now),
-        "clusters": sleep.list_suspendable_clusters(actor),
+        "clusters": suspensions.list_suspendable_clusters(actor),
         "form": form,
     }
     return render(request, "console/billing/budget_question.html", context, status=status_of(form))

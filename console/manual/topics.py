@@ -11,7 +11,7 @@ ACCOUNT_PAGE = "docs/run/account.md"
 # A page of the manual, and how the URL names that it explains begin. The longest beginning wins.
 TOPICS = {
     "docs/admin/former-engines.md": ("cluster_stop-former", "cluster_delete-former", "cluster_start-on-new"),
-    "docs/billing/budgets.md": ("budget", "cluster_sleep"),
+    "docs/billing/budgets.md": ("budget", "cluster_suspension"),
     "docs/billing/invoices.md": ("invoice", "billing_details"),
     "docs/billing/invoices.md#paying-invoices": ("billing_pay", "billing_card"),
     "docs/billing/prices.md#plans-terms-and-cards": ("plan",),

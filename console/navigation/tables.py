@@ -165,7 +165,7 @@ _MANAGE = (
         "Settings",
         "cluster_settings",
         Change.UPDATE,
-        also=("cluster_maintenance", "maintenance", "cluster_sleep"),
+        also=("cluster_maintenance", "maintenance", "cluster_sleep", "cluster_suspension"),
         section="General",
         keywords="maintenance rename",
     ),

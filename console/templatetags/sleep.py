@@ -5,12 +5,9 @@ from __future__ import annotations
 from django import template
 
 from provisioning.domain.sleep import NO_WAKER
-from provisioning.selectors import sleep, sleep_savings
+from provisioning.selectors import sleep_savings
 
 register = template.Library()
-register.simple_tag(sleep.find_sleep)
-register.simple_tag(sleep.find_calendar)
-register.filter(sleep.is_calendar_active)
 register.filter(sleep_savings.find_end_of_billing)
 
 

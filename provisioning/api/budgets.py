@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from drf_spectacular.utils import extend_schema
+from drf_spectacular.utils import extend_schema, extend_schema_serializer
 from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
@@ -10,15 +10,16 @@ from rest_framework.response import Response
 from billing.api.budgets import BudgetShape, BudgetThresholdShape, budget_response
 from billing.selectors.budgets import get_budget
 from provisioning.api.base import ActorView
-from provisioning.selectors import sleep
-from provisioning.services.cluster.sleep_requests import answer_budget
+from provisioning.selectors import suspensions
+from provisioning.services.cluster.suspension_requests import answer_budget
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.response_schema import ResponseSchema
 from tenants.db_time import database_now
 
 
-class SimulatedSleepShape(ResponseSchema):
+@extend_schema_serializer(component_name="SimulatedSleepShape")
+class SimulatedSuspensionShape(ResponseSchema):
     """A cluster that the budget would have suspended, and for how long."""
 
     name = serializers.CharField()
@@ -33,7 +34,7 @@ class BudgetSimulationShape(ResponseSchema):
     actual_net = serializers.IntegerField(source="result.actual_net")
     saving = serializers.IntegerField(source="result.saving")
     thresholds = BudgetThresholdShape(many=True)
-    slept = SimulatedSleepShape(many=True)
+    slept = SimulatedSuspensionShape(many=True)
     clusters = serializers.ListField(child=serializers.UUIDField(), help_text="Those that it may suspend today.")
 
 
@@ -51,14 +52,14 @@ class BudgetSimulationView(ActorView):
     @extend_schema(operation_id="simulate_budget", responses=BudgetSimulationShape)
     def get(self, request: Request) -> Response:
         """Replay last month under the budget. This also needs `clusters:read`."""
-        budget, clusters = get_budget(self.actor), sleep.list_development_clusters(self.actor)
-        simulation = sleep.simulate_budget(budget, database_now())
+        budget, clusters = get_budget(self.actor), suspensions.list_development_clusters(self.actor)
+        simulation = suspensions.simulate_budget(budget, database_now())
         fired_at = simulation.result.fired_at
         data = {
             "revision": budget.revision,
             "result": simulation.result,
             "thresholds": [{"rule": rule, "fired_at": fired_at.get(rule)} for rule in budget.rules.thresholds],
-            "slept": [{"name": name, "seconds": seconds} for name, seconds in simulation.slept],
+            "slept": [{"name": name, "seconds": seconds} for name, seconds in simulation.suspended],
             "clusters": [row.pk for row in clusters],
         }
         return Response(BudgetSimulationShape(data).data)

@@ -14,7 +14,7 @@ from provisioning.api import (
     former,
     maintenance,
     moves,
-    sleep,
+    suspension_schedules,
     views,
 )
 from provisioning.api.audit import AuditDownloadView, AuditEventsView
@@ -53,7 +53,11 @@ urlpatterns = [
     path(f"{_CLUSTER}/maintenance", maintenance.ClusterMaintenanceView.as_view()),
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/apply", maintenance.ApplyMaintenanceView.as_view()),
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/postpone", maintenance.PostponeMaintenanceView.as_view()),
-    path(f"{_CLUSTER}/sleep-calendar", sleep.SleepCalendarView.as_view(), name="cluster-sleep-calendar"),
+    path(
+        f"{_CLUSTER}/sleep-calendar",
+        suspension_schedules.SuspensionScheduleView.as_view(),
+        name="cluster-sleep-calendar",
+    ),
     path(f"{_CLUSTER}/restore", views.RestoreView.as_view(), name="cluster-restore"),
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),

@@ -379,10 +379,10 @@ def summarize(
     return during or Phase.UPDATING
 
 
-class SleepReason(StrEnum):
+class SuspensionReason(StrEnum):
     """Why a cluster was suspended, if that was not simply a person's request."""
 
-    CALENDAR = "calendar"
+    SCHEDULE = "calendar"
     BUDGET_AT_NIGHT = "budget_at_night"
     BUDGET = "budget"
     BUDGET_CONFIRMED = "budget_confirmed"

@@ -23,8 +23,9 @@ from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sanctions import CaseStage, ClusterUse, SanctionCase
 from provisioning.models.self_tests import SelfTest
-from provisioning.models.sleep import SleepCalendar, SleepState, SleptTime
+from provisioning.models.sleep import SleptTime
 from provisioning.models.stores import StoredFolder
+from provisioning.models.suspensions import SuspensionSchedule, SuspensionState
 from provisioning.models.waves import FleetUpgrade, WaveMember
 
 __all__ = [
@@ -61,10 +62,10 @@ __all__ = [
     "SanctionCase",
     "SelfTest",
     "Size",
-    "SleepCalendar",
-    "SleepState",
     "SleptTime",
     "StoredFolder",
+    "SuspensionSchedule",
+    "SuspensionState",
     "TaskSubscription",
     "WaveMember",
     "select_taken_numbers",

@@ -35,7 +35,7 @@ from provisioning.domain.sleep import NO_WAKER, explain_inability
 from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
 from provisioning.models.choices import choices_of
-from provisioning.policy.sleep import needs_confirmation
+from provisioning.policy.confirmations import needs_confirmation
 from tenants.models import Audience, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.scoping import OrganizationQuerySet

@@ -6,11 +6,9 @@ from django.db import models
 from django.db.models import Q
 from django.db.models.functions import Now
 
-from provisioning.domain.enums import StepKind
 from provisioning.models.catalogue import Region
-from provisioning.models.choices import choices_of
 from provisioning.models.clusters import Backup, Cluster
-from provisioning.models.operations import Operation
+from provisioning.models.operations import Operation, list_step_kinds
 from tenants.models import OwnedByOrganization
 
 HAS_REMAINS = Q(has_old_engine=True) | Q(needs_copy=True)
@@ -25,7 +23,7 @@ class Move(OwnedByOrganization):
     number = models.PositiveIntegerField()
     is_recovery = models.BooleanField()
     target = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="+", db_index=False)
-    step = models.CharField(max_length=16, choices=choices_of(StepKind))
+    step = models.CharField(max_length=16, choices=list_step_kinds)
     step_since = models.DateTimeField(db_default=Now())
     # When the move began to freeze the engine. Clients wait from then on.
     sealed_since = models.DateTimeField(null=True, editable=False)

@@ -28,6 +28,16 @@ _IS_OPEN = Q(state__in=[state.value for state in OPEN_STATES])
 IS_SIDE_OPERATION = Q(kind__in=[kind.value for kind in SIDE_KINDS])
 
 
+def list_operation_kinds() -> list[tuple[str, str]]:
+    """Return the choices of `Operation.kind`. Migrations name this function, so a new kind needs no migration."""
+    return choices_of(OperationKind)
+
+
+def list_step_kinds() -> list[tuple[str, str]]:
+    """Return the choices of a field that holds a step. A new step needs no migration either."""
+    return choices_of(StepKind)
+
+
 class Operation(OwnedByOrganization):
     """An accepted change and its steps, which show history and progress to users.
 
@@ -36,7 +46,7 @@ class Operation(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="operations")
-    kind = models.CharField(max_length=16, choices=choices_of(OperationKind))
+    kind = models.CharField(max_length=16, choices=list_operation_kinds)
     state = models.CharField(max_length=12, choices=choices_of(OperationState), default=OperationState.PENDING.value)
     changes = models.JSONField(default=dict)
     # Written before a deletion starts: the kinds and names of the deleted resources, and the backups that are kept.
@@ -84,7 +94,7 @@ class OperationStep(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
     position = models.PositiveSmallIntegerField()
-    kind = models.CharField(max_length=16, choices=choices_of(StepKind))
+    kind = models.CharField(max_length=16, choices=list_step_kinds)
     state = models.CharField(max_length=8, choices=choices_of(StepState), default=StepState.PENDING.value)
     waits_for = models.TextField(blank=True)
     started_at = models.DateTimeField(null=True, blank=True)

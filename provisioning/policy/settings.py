@@ -27,6 +27,6 @@ def _effect_of(field: str, before: Any, after: Any, lost_backups: int) -> str:
         case "is_protected" if not after:
             return "Without its protection, the cluster can be deleted."
         case "stage" if after == Stage.DEV:
-            return "A budget or a calendar can suspend an unprotected development cluster without a confirmation."
+            return "A budget or a schedule can suspend an unprotected development cluster without a confirmation."
         case _:
             return ""

@@ -16,10 +16,10 @@ from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Size, SleepState
+from provisioning.models import Cluster, Size, SuspensionState
 from provisioning.models.clusters import DISK_MIB
 from provisioning.selectors.quota import ClusterQuota, cluster_quota, select_claimed_disks
-from provisioning.selectors.sleep import TEMPORARY_REASONS
+from provisioning.selectors.suspensions import TEMPORARY_REASONS
 from tenants.actor import Actor
 
 
@@ -164,7 +164,7 @@ def estimate_sleep(row: Cluster) -> CostChange | None:
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
     """Return each cluster's footprint. One that will resume without anybody's request counts as running."""
-    states = SleepState.objects.for_organization(organization_id).filter(reason__in=TEMPORARY_REASONS)
+    states = SuspensionState.objects.for_organization(organization_id).filter(reason__in=TEMPORARY_REASONS)
     asleep = set(states.values_list("cluster", flat=True))
     rows = Cluster.objects.for_organization(organization_id).counted()
     return {

@@ -11,12 +11,12 @@ from django.db.models import Exists, OuterRef, Q, QuerySet, Subquery
 
 from billing.pricing.periods import Period
 from billing.pricing.projection import WEEK, Sleeper
-from provisioning.domain.enums import OperationKind, SleepReason
+from provisioning.domain.enums import OperationKind, SuspensionReason
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation, SleepState, SleptTime
+from provisioning.models import Cluster, Operation, SleptTime, SuspensionState
 
 # A budget's other suspensions last at least until the month ends.
-_DAILY_REASONS = (SleepReason.CALENDAR, SleepReason.BUDGET_AT_NIGHT)
+_DAILY_REASONS = (SuspensionReason.SCHEDULE, SuspensionReason.BUDGET_AT_NIGHT)
 
 
 def query_sleepers(organization_ids: Collection[UUID], now: datetime) -> QuerySet[Cluster]:
@@ -33,7 +33,7 @@ def query_sleepers(organization_ids: Collection[UUID], now: datetime) -> QuerySe
             switched_at=Subquery(switches.values("created_at")[:1]),
             # One suspension is no habit, as in the forecast of any other cluster.
             is_suspended_regularly=Exists(operations.filter(kind=OperationKind.SUSPEND)[1:]),
-            sleep_reason=Subquery(SleepState.objects.filter(cluster=OuterRef("pk")).values("reason")),
+            automatic_reason=Subquery(SuspensionState.objects.filter(cluster=OuterRef("pk")).values("reason")),
         )
     )
 
@@ -50,6 +50,6 @@ def describe_sleeper(row: Any) -> Sleeper | None:
 def _will_resume(row: Any) -> bool:
     if row.lifecycle != Lifecycle.SUSPENDED or row.is_suspended_by_operator:
         return False
-    if row.sleep_reason:
-        return row.sleep_reason in _DAILY_REASONS
+    if row.automatic_reason:
+        return row.automatic_reason in _DAILY_REASONS
     return bool(row.is_suspended_regularly)

@@ -22,7 +22,7 @@ from tenants.models import Departure, Organization
 from tenants.services import groups
 from tenants.services.federation.scim_tokens import create_token
 from tests.automation import make_login, make_rule, make_webhook
-from tests.billing.budget_rows import make_calendar, make_question
+from tests.billing.budget_rows import make_question, make_schedule
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import set_role
 from tests.factories import Person, make_credential, make_invitation, unique
@@ -80,7 +80,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     rest = make_credential(owner, scopes=("clusters:read",))
     invitation, _ = make_invitation(owner.organization)
     backup = make_backup(operation.cluster)
-    make_calendar(owner, operation.cluster)
+    make_schedule(owner, operation.cluster)
     make_question(owner)
     group = groups.create_group(actor=owner.actor, name=unique("sales"))
     groups.add_to_group(actor=owner.actor, group_id=group.pk, membership_id=developer.membership.pk)

@@ -1,4 +1,4 @@
-"""Factories for budgets and sleep calendars."""
+"""Factories for budgets and suspension schedules."""
 
 from datetime import time
 
@@ -6,7 +6,7 @@ from billing.enums import BudgetAction, BudgetBasis
 from billing.pricing.hours import WEEKDAYS, parse_hours
 from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.services.budgets import arm_budget, save_budget
-from provisioning.services.cluster.sleep_requests import save_calendar
+from provisioning.services.cluster.suspension_requests import save_schedule
 from tenants.db_time import database_now
 
 OFFICE_HOURS = {"weekdays": list(WEEKDAYS[:5]), "starts": "08:00", "ends": "19:00", "time_zone": "Europe/Berlin"}
@@ -34,6 +34,6 @@ def make_question(person):
     return budget
 
 
-def make_calendar(person, cluster, *, now=None, is_confirmed=False, **overrides):
+def make_schedule(person, cluster, *, now=None, is_confirmed=False, **overrides):
     choices = {"hours": parse_hours(**OFFICE_HOURS | overrides), "is_confirmed": is_confirmed}
-    return save_calendar(actor=person.actor, cluster_id=cluster.pk, now=now or database_now(), **choices)
+    return save_schedule(actor=person.actor, cluster_id=cluster.pk, now=now or database_now(), **choices)

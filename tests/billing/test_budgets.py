@@ -168,7 +168,7 @@ def test_the_simulation_counts_what_earlier_suspensions_save(alice, resource, is
 
     # Ten whole days cost €24. Days of 13 hours then take 19 more to reach €48, and the last day is slept through.
     assert {rule.percent: at for rule, at in result.fired_at.items()} == {50: START + 10 * DAY, 100: START + 29 * DAY}
-    assert result.slept_seconds == {resource.pk: (19 * 11 + 24) * 3600}
+    assert result.suspended_seconds == {resource.pk: (19 * 11 + 24) * 3600}
     assert (result.actual_net, result.saving) == (7200, 2330)
 
 
@@ -177,4 +177,4 @@ def test_the_simulation_leaves_production_running(alice, resource):
 
     result = simulate_last_month(get_budget(alice.actor), [], NOVEMBER.until)
 
-    assert (list(result.fired_at.values()), result.slept_seconds, result.saving) == ([START], {}, 0)
+    assert (list(result.fired_at.values()), result.suspended_seconds, result.saving) == ([START], {}, 0)

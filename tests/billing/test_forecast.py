@@ -49,7 +49,7 @@ def test_a_suspended_cluster_stays_suspended(acorn, resource):
 
 
 @pytest.mark.parametrize("hour", [3, 13, 22])
-def test_a_cluster_that_sleeps_repeats_its_week(acorn, resource, hour):
+def test_a_cluster_that_pauses_repeats_its_week(acorn, resource, hour):
     for day in DAYS:
         if day.weekday() < 5:
             make_span(resource, day + 8 * HOUR, day + 19 * HOUR)

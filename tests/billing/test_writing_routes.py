@@ -50,7 +50,7 @@ def test_billing_details_change_one_by_one(token):
     assert token.patch(path, {"country": "de"}, format="json").json().items() >= {("city", "Köln"), ("country", "DE")}
 
 
-def test_cost_and_a_calendars_saving_can_be_read(token, cluster):
+def test_cost_and_a_schedules_saving_can_be_read(token, cluster):
     path = f"/api/v1/clusters/{cluster.pk}"
     assert token.get(f"{path}/cost").json() == {"currency": None, "monthly": None, "so_far": None}
     make_price_book()

@@ -9,12 +9,12 @@ from django.contrib.sessions.models import Session
 from django.urls import reverse
 
 from billing.services.accounts import change_details
-from provisioning.models import AlertSubscription, SleepCalendar
+from provisioning.models import AlertSubscription, SuspensionSchedule
 from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import AuditEvent, Closure, Invitation, User
 from tenants.roles import Role
-from tests.billing.budget_rows import make_calendar
+from tests.billing.budget_rows import make_schedule
 from tests.closing.steps import ACCOUNT, ORGANIZATION, close, columns_with, end_windows, read_download, run_all
 from tests.conftest import RestClient
 from tests.factories import make_invitation, make_person, sign_in_with_factor
@@ -75,8 +75,8 @@ def test_a_closing_account_has_no_access_until_it_is_undone(zelda, hers, alice, 
 def test_no_trace_of_her_is_left_and_she_can_sign_up_again(zelda, hers, alice, charlie, region, api, site, client):
     cluster = create_healthy(zelda, cluster_request())
     access.create_credential(actor=zelda.actor, cluster_id=cluster.pk, name="worker")
-    make_calendar(zelda, cluster)
-    SleepCalendar.objects.update(confirmed_by=ADDRESS)
+    make_schedule(zelda, cluster)
+    SuspensionSchedule.objects.update(confirmed_by=ADDRESS)
     AlertSubscription.objects.create(organization=zelda.organization, cluster=cluster, membership=zelda.membership)
     change_details(actor=alice.actor, details={"email": ADDRESS.upper(), "cc_emails": ["books@example.com", ADDRESS]})
     confirmed = {"action": "account.address_confirmed", "changes": {"email": (None, EARLIER)}}

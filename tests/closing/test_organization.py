@@ -30,7 +30,7 @@ from tenants.db_time import database_now
 from tenants.models import AuditEvent, Closure, Organization
 from tenants.roles import Role
 from tests.architecture.conftest import fingerprint_rows
-from tests.billing.budget_rows import make_calendar, make_question
+from tests.billing.budget_rows import make_question, make_schedule
 from tests.billing.payments.steps import issue
 from tests.billing.rows import make_price_book
 from tests.closing.steps import ORGANIZATION, advance, close, columns_with, end_windows, read_download, run_all
@@ -156,7 +156,7 @@ def test_no_name_is_left_outside_the_invoices(owner, alice, bob, charlie, orders
     access.create_credential(actor=alice.actor, cluster_id=orders.pk, name="zebra worker")
     tenancy.invite_member(actor=alice.actor, email="guest@zebra.example", role="viewer", member_limit=lambda _: 9)
     change_details(actor=alice.actor, details={"legal_name": "Acorn Ltd", "email": "books@zebra.example"})
-    make_calendar(alice, orders)
+    make_schedule(alice, orders)
     make_question(alice)
     page = reverse("admin:tenants_organization_change", args=[alice.organization.pk])
     prefix = site.get(page).context["inline_admin_formsets"][0].formset.prefix

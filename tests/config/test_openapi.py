@@ -24,7 +24,7 @@ from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
 from tests.architecture.conftest import rolled_back
-from tests.billing.budget_rows import make_calendar, make_question
+from tests.billing.budget_rows import make_question, make_schedule
 from tests.billing.invoice_rows import make_invoice
 from tests.closing.steps import ACCOUNT, ORGANIZATION, close
 from tests.config.schemas import to_strict_schema
@@ -122,7 +122,7 @@ def test_responses_match_their_schemas(
     verified = make_backup(cluster, verified_at=Now(), recovery_seconds=12.5, loss_seconds=3600.0)
     Cluster.objects.filter(pk=cluster.pk).update(timeline=1, data_source=verified)
     services.drill_backup(actor=alice.actor, backup_id=verified.pk)
-    make_calendar(alice, cluster)
+    make_schedule(alice, cluster)
     make_question(alice)
     make_provider(alice)
     make_invoice(alice.organization)

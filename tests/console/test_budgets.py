@@ -1,4 +1,4 @@
-"""Budgets and sleep calendars, in the console and the REST API."""
+"""Budgets and suspension schedules, in the console and the REST API."""
 
 import re
 from datetime import timedelta
@@ -8,7 +8,7 @@ import pytest
 from billing.enums import Meter
 from billing.models import Budget
 from provisioning import services
-from provisioning.services.cluster import sleep
+from provisioning.services.cluster import automatic_suspensions
 from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.budget_rows import OFFICE_HOURS, make_question
@@ -92,22 +92,22 @@ def test_a_person_answers_the_question_once(browser, alice, orders):
     assert session.post(page("budget_question"), {"dismiss": ""}).status_code == 422
 
 
-def test_a_calendar_shows_its_saving_and_why_the_cluster_sleeps(browser, bob, orders):
+def test_a_schedule_shows_its_saving_and_why_the_cluster_is_suspended(browser, bob, orders):
     make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 100, 1)])
-    session, url = browser(bob), page("cluster_sleep_calendar", orders.row.pk)
+    session, url = browser(bob), page("cluster_suspension_schedule", orders.row.pk)
 
     preview = session.post(url, OFFICE_HOURS | {"preview": ""}).content.decode()
     assert "113 hours a week" in preview
     assert re.search(r"About €(452.00|468.14|484.29|500.43) a month", preview)
-    assert "has no calendar" in text_of(session, page("cluster_settings", orders.row.pk))
+    assert "has no suspension schedule" in text_of(session, page("cluster_settings", orders.row.pk))
 
     session.post(url, OFFICE_HOURS)
     assert "08:00 to 19:00, Europe/Berlin" in text_of(session, page("cluster_settings", orders.row.pk))
-    sleep.check_due_clusters(now=(database_now() + timedelta(days=1)).replace(hour=23))
-    assert "sleeps by its calendar until" in text_of(session, page("cluster", orders.row.pk))
+    automatic_suspensions.check_due_clusters(now=(database_now() + timedelta(days=1)).replace(hour=23))
+    assert "is suspended by its schedule until" in text_of(session, page("cluster", orders.row.pk))
 
 
-def test_a_program_sets_a_calendar_but_cannot_confirm_one(api, bearer, alice, orders):
+def test_a_program_sets_a_schedule_but_cannot_confirm_one(api, bearer, alice, orders):
     program = bearer(alice, "clusters:read", "clusters:write")
     url = f"/api/v1/clusters/{orders.row.pk}/sleep-calendar"
     assert program.put(url, OFFICE_HOURS, format="json").status_code == 200

@@ -29,7 +29,7 @@ CLUSTER_PAGES = (
 )
 CLUSTER_WRITE_PAGES = (
     "cluster_settings",
-    "cluster_sleep_calendar",
+    "cluster_suspension_schedule",
     "cluster_sleep_when_unused",
     "cluster_suspend",
     "cluster_resume",

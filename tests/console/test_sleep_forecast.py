@@ -9,7 +9,7 @@ from billing.models import Resource, UsageSpan
 from billing.pricing.projection import Forecast
 from billing.selectors.forecast import forecast_months
 from provisioning import services
-from provisioning.models import Cluster, Operation, SleepState, SleptTime
+from provisioning.models import Cluster, Operation, SleptTime, SuspensionState
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_span
 from tests.provisioning.conftest import use_system_role
 from tests.provisioning.rows import make_healthy
@@ -71,7 +71,7 @@ def test_a_nightly_suspension_ends_unless_it_is_imposed(forecast, alice, orders,
     for change in (services.suspend_cluster, services.resume_cluster, services.suspend_cluster):
         change(actor=alice.actor, cluster_id=orders.row.pk)
     Operation.objects.update(created_at=NOW)
-    SleepState.objects.create(organization=alice.organization, cluster=orders.row, reason=reason)
+    SuspensionState.objects.create(organization=alice.organization, cluster=orders.row, reason=reason)
 
     assert forecast(240, DAILY, **fields).net == (60 + hours_to_come) * 168
 

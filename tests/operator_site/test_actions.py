@@ -11,14 +11,14 @@ from billing.selectors.service import is_approved
 from provisioning import services
 from provisioning.models import Announcement, Cluster, Region, SanctionCase
 from provisioning.services import access, orphans, regions
-from provisioning.services.cluster import sleep
+from provisioning.services.cluster import automatic_suspensions
 from provisioning.services.operator.actions import ACTIONS
 from tenants import mail
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.models import AuditEvent, Credential, OutgoingMail
 from tests.architecture.conftest import fingerprint_rows
-from tests.billing.budget_rows import make_calendar
+from tests.billing.budget_rows import make_schedule
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import make_credential
 from tests.operator_site.operators import act
@@ -239,15 +239,15 @@ def test_the_lists_find_what_is_suspended(site, alice, orders):
             assert len(site.get(f"/operator/{path}/?suspended=operator").context["cl"].result_list) == count
 
 
-def test_a_calendar_wakes_a_cluster_only_after_the_suspension(alice, orders, runs):
-    night, morning = make_calendar(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
-    sleep.check_due_clusters(now=night)
+def test_a_schedule_resumes_a_cluster_only_after_the_suspension(alice, orders, runs):
+    night, morning = make_schedule(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
+    automatic_suspensions.check_due_clusters(now=night)
     assert not runs(orders)
     act("organization_suspend", alice.organization)
-    sleep.check_due_clusters(now=morning)
+    automatic_suspensions.check_due_clusters(now=morning)
     assert not runs(orders)
     act("organization_lift_suspension", alice.organization)
-    sleep.check_due_clusters(now=morning + sleep.RETRY_DELAY)
+    automatic_suspensions.check_due_clusters(now=morning + automatic_suspensions.RETRY_DELAY)
     assert runs(orders)
 
 

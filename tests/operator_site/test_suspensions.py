@@ -1,4 +1,4 @@
-"""How suspensions and revocations meet tokens, members, calendars, backups and rollouts."""
+"""How suspensions and revocations meet tokens, members, schedules, backups and rollouts."""
 
 from dataclasses import replace
 from datetime import timedelta
@@ -11,11 +11,11 @@ from common.errors import Conflict
 from provisioning import services
 from provisioning.domain.enums import PauseReason
 from provisioning.models import Cluster, ClusterReading, Region
-from provisioning.services.cluster import sleep
+from provisioning.services.cluster import automatic_suspensions
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.services import accept_invitation
-from tests.billing.budget_rows import make_calendar
+from tests.billing.budget_rows import make_schedule
 from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_credential, make_invitation, make_membership, make_person
 from tests.operator_site.operators import act
@@ -73,12 +73,12 @@ def test_a_suspended_organization_removes_access_and_grants_none(alice, bob, cha
         assert api(alice).delete(f"/api/v1{path}").status_code == 204, path
 
 
-def test_lifting_overrules_no_sleep(alice, orders, runs):
-    night, _ = make_calendar(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
+def test_lifting_overrules_no_schedule(alice, orders, runs):
+    night, _ = make_schedule(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
     act("cluster_suspend", orders)
     act("cluster_lift_suspension", orders)
     orders.operations.filter(actor_kind="operator").update(created_at=night + timedelta(minutes=1))
-    sleep.check_due_clusters(now=night + timedelta(minutes=2))
+    automatic_suspensions.check_due_clusters(now=night + timedelta(minutes=2))
     assert not runs(orders)
 
 

@@ -14,7 +14,7 @@ from billing.models import Payer, Plan, ServiceRules, Subscription, TermsAccepta
 from billing.pricing.hours import WeeklyHours
 from provisioning import services
 from provisioning.services import buying
-from provisioning.services.cluster import sleep, sleep_requests
+from provisioning.services.cluster import automatic_suspensions, suspension_requests
 from tenants.models import AuditEvent, User
 from tests.billing.rows import make_price_book
 from tests.console.pages import PASSWORD, text_of
@@ -187,11 +187,11 @@ def test_an_undone_deletion_gives_no_second_free_cluster(market, ada):
         services.undo_deletion(actor=ada.actor, cluster_id=first.pk)
 
 
-def test_a_sleeping_cluster_cannot_grow_unchecked(market, ada):
+def test_a_cluster_with_a_schedule_cannot_grow_unchecked(market, ada):
     cluster = market.create(ada, "micro")
     nights = WeeklyHours(frozenset({1}), time(1), time(2), "UTC")
-    sleep_requests.save_calendar(actor=ada.actor, cluster_id=cluster.pk, hours=nights, now=market.now)
-    sleep.run_due()
+    suspension_requests.save_schedule(actor=ada.actor, cluster_id=cluster.pk, hours=nights, now=market.now)
+    automatic_suspensions.run_due()
     market.reconcile()
     assert not market.runs(cluster)
 

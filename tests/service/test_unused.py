@@ -8,7 +8,7 @@ from billing.pricing.hours import WeeklyHours
 from provisioning import services
 from provisioning.domain.spec import ObservedActivity
 from provisioning.models import Backup, Cluster, Region, SanctionCase
-from provisioning.services.cluster import sleep, sleep_requests
+from provisioning.services.cluster import automatic_suspensions, suspension_requests
 from provisioning.services.operator.sanctions import cases
 from tenants.models import User
 from tests.console.pages import text_of
@@ -114,15 +114,15 @@ def test_nothing_is_deleted_before_its_backup_has_passed_a_test(market, ada, tri
 
 
 @pytest.mark.parametrize("was_used", [True, False])
-def test_a_sleeping_cluster_is_judged_only_when_it_is_awake(market, ada, trial, was_used):
+def test_a_cluster_with_a_schedule_is_judged_only_while_it_runs(market, ada, trial, was_used):
     days = WeeklyHours(frozenset(range(7)), time(8), time(18), "UTC")
-    sleep_requests.save_calendar(actor=ada.actor, cluster_id=trial.pk, hours=days, now=market.now)
+    suspension_requests.save_schedule(actor=ada.actor, cluster_id=trial.pk, hours=days, now=market.now)
     market.run_until(ada, "warned")
     market.activity[trial.pk] = ObservedActivity(False, int(was_used))
 
     for hours in (8 * 24 + 12, 12, 12, 12):
         market.skip(hours * DAY / 24)
-        sleep.run_due()
+        automatic_suspensions.run_due()
         market.reconcile()
         market.tick()
 

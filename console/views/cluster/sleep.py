@@ -1,4 +1,4 @@
-"""The pages of a cluster's sleep: when it is unused, and by a calendar."""
+"""The page on which a team chooses whether a cluster sleeps when it is unused."""
 
 from __future__ import annotations
 
@@ -9,44 +9,15 @@ from django import forms
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
-from django.views.decorators.http import require_http_methods, require_POST
+from django.views.decorators.http import require_http_methods
 
-from billing.pricing.hours import WEEKDAYS, WeeklyHours, format_hours, parse_hours
-from console.context import reader_zone
-from console.views.common import call_and_redirect, call_service, organization_page, preview_end_of_sleep, status_of
+from console.views.common import call_service, organization_page, preview_end_of_sleep, status_of
 from provisioning import selectors, services
-from provisioning.policy.sleep import needs_confirmation
-from provisioning.selectors import sleep as read
+from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sleep
-from provisioning.services.cluster import sleep_requests
+from provisioning.selectors.sleep import wakes_slowly
 from tenants.actor import Actor
-from tenants.db_time import database_now
 from tenants.roles import Permission
-
-
-class SleepCalendarForm(forms.Form):
-    """The hours in which a cluster runs."""
-
-    weekdays = forms.MultipleChoiceField(
-        label="Runs on",
-        choices=[(day, day.capitalize()) for day in WEEKDAYS],
-        initial=WEEKDAYS[:5],
-        widget=forms.CheckboxSelectMultiple,
-        error_messages={"required": "Choose at least one day."},
-    )
-    starts = forms.CharField(label="From", max_length=20, initial="08:00")
-    ends = forms.CharField(label="Until", max_length=20, initial="19:00", help_text="The end may be on the next day.")
-    time_zone = forms.CharField(max_length=64, help_text="Such as Europe/Berlin. Daylight saving is followed.")
-    is_confirmed = forms.BooleanField(
-        label="I confirm that this cluster may sleep",
-        required=False,
-        help_text="This cluster is protected or not for development, and its clients cannot reach it while it sleeps.",
-    )
-
-    def to_hours(self) -> WeeklyHours:
-        """Return what a valid form says. Raises `InvalidRequest`."""
-        data = self.cleaned_data
-        return parse_hours(data["weekdays"], data["starts"], data["ends"], data["time_zone"])
 
 
 class UnusedSleepForm(forms.Form):
@@ -82,7 +53,7 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
     form = UnusedSleepForm(request.POST or None, initial=initial | {"generation": row.spec_generation})
     if row.is_sleep_confirmed or not needs_confirmation(row.stage, is_protected=row.is_protected):
         del form.fields["is_sleep_confirmed"]
-    if not read.wakes_slowly(row):
+    if not wakes_slowly(row):
         del form.fields["sleeps_with_webhooks"]
     ending = None
     if form.is_valid():
@@ -101,36 +72,3 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
         "cost": estimate_sleep(row),
     }
     return render(request, "console/sleep/unused.html", context, status=status_of(form))
-
-
-@require_http_methods(["GET", "POST"])
-@organization_page
-def calendar(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Preview and save a cluster's calendar."""
-    actor.require(Permission.CLUSTERS_WRITE)
-    detail, now = selectors.cluster(actor, cluster_id), database_now()
-    stored = read.find_calendar(detail.row)
-    initial = format_hours(stored.hours) if stored else {"time_zone": str(reader_zone(request))}
-    form = SleepCalendarForm(request.POST or None, initial=initial)
-    if not needs_confirmation(detail.row.stage, is_protected=detail.row.is_protected):
-        del form.fields["is_confirmed"]
-    hours = call_service(form, form.to_hours) if form.is_valid() else None
-    if hours and "preview" not in request.POST:
-        choices = {"hours": hours, "is_confirmed": form.cleaned_data.get("is_confirmed", False)}
-        if call_service(
-            form, partial(sleep_requests.save_calendar, actor=actor, cluster_id=cluster_id, now=now, **choices)
-        ):
-            messages.success(request, "The sleep calendar was saved.")
-            return redirect("console:cluster_sleep_calendar", cluster_id)
-    shown = stored.hours if stored and not form.is_bound else hours
-    preview = read.preview_calendar(detail.row, shown, now) if shown else None
-    context = {"cluster": detail, "form": form, "stored": stored, "preview": preview}
-    return render(request, "console/sleep/calendar.html", context, status=status_of(form))
-
-
-@require_POST
-@organization_page
-def calendar_remove(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Remove a cluster's calendar."""
-    remove = partial(sleep_requests.remove_calendar, actor=actor, cluster_id=cluster_id, now=database_now())
-    return call_and_redirect(request, remove, "The sleep calendar was removed.", "console:cluster", cluster_id)

@@ -32,7 +32,7 @@ from provisioning.reconciler.periodic import (
 )
 from provisioning.services import old_records, stale_database, store_usage
 from provisioning.services.closing import progress as closing
-from provisioning.services.cluster import automatic_growth, automatic_restarts, schedules, sleep
+from provisioning.services.cluster import automatic_growth, automatic_restarts, automatic_suspensions, schedules
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
 from provisioning.services.moves import remains
@@ -76,7 +76,7 @@ STORE_WORK_EVERY_SECONDS = 5.0
 SCHEDULES_EVERY_SECONDS = 30.0
 RESTARTS_EVERY_SECONDS = 20.0
 GROWTH_EVERY_SECONDS = 20.0
-SLEEP_EVERY_SECONDS = 10.0
+SUSPENSIONS_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
 SELF_TESTS_EVERY_SECONDS = 10.0
 SUPPORT_EVERY_SECONDS = 300.0
@@ -151,7 +151,10 @@ class Command(BaseCommand):
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
             (TASK_MAILS_EVERY_SECONDS, BackgroundTask(task_mails.check_due, is_due=task_mails.has_due)),
-            (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
+            (
+                SUSPENSIONS_EVERY_SECONDS,
+                BackgroundTask(automatic_suspensions.run_due, is_due=automatic_suspensions.has_due),
+            ),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(run_maintenance)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(release_checks.verify_due, is_due=release_checks.has_due)),
             (SELF_TESTS_EVERY_SECONDS, BackgroundTask(self_tests.run_queued, is_due=self_tests.has_queued)),

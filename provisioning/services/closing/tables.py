@@ -78,8 +78,9 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),
     OwnedTable("provisioning.PendingMaintenance", "pending maintenance"),
     OwnedTable("provisioning.Move", ""),
-    OwnedTable("provisioning.SleepCalendar", "sleep calendars"),
-    OwnedTable("provisioning.SleepState", "sleep states"),
+    # Programs may read an export, so these two files keep their names.
+    OwnedTable("provisioning.SuspensionSchedule", "sleep calendars"),
+    OwnedTable("provisioning.SuspensionState", "sleep states"),
     OwnedTable("provisioning.SleptTime", "times asleep"),
     OwnedTable("provisioning.OperationStep", "operation steps"),
     OwnedTable("provisioning.Operation", "operations"),
@@ -175,6 +176,6 @@ MENTIONS = (
     ("provisioning.Operation", "actor_label"),
     ("provisioning.Orphan", "reason"),
     ("provisioning.SanctionCase", "hold_reason"),
-    ("provisioning.SleepCalendar", "confirmed_by"),
+    ("provisioning.SuspensionSchedule", "confirmed_by"),
     ("admin.LogEntry", "object_repr"),
 )

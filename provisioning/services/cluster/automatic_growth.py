@@ -27,7 +27,7 @@ from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation, Size
 from provisioning.models.clusters import HAS_CEILING, ClusterQuerySet
 from provisioning.policy import Change
-from provisioning.policy.sleep import needs_confirmation
+from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
 from provisioning.selectors.options import sizes_with_more_memory
 from provisioning.selectors.quota import find_largest_disk_gib

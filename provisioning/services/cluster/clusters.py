@@ -21,9 +21,9 @@ from provisioning.domain.situation import Deletion
 from provisioning.domain.sizing import CEILINGS
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import AlreadyDeleting
-from provisioning.models import Operation, SleepCalendar
+from provisioning.models import Operation, SuspensionSchedule
 from provisioning.policy import Change
-from provisioning.policy.sleep import voids_confirmation
+from provisioning.policy.confirmations import voids_confirmation
 from provisioning.services.changes import apply_change, lock_for_change, record_operation, save_change
 from provisioning.services.cluster.cluster_settings import Schedule, validate_update
 from provisioning.services.notifications.alert_mails import set_alert_mails
@@ -136,7 +136,9 @@ def update_cluster(
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)
     if voids_confirmation(operation.changes):
-        SleepCalendar.objects.for_organization(actor.organization).filter(cluster=cluster_id).update(confirmed_by="")
+        SuspensionSchedule.objects.for_organization(actor.organization).filter(cluster=cluster_id).update(
+            confirmed_by=""
+        )
     return operation
 
 

@@ -12,7 +12,12 @@ from provisioning.errors import TemporaryCluster, Unmanaged
 from provisioning.models import Cluster, Operation, SanctionCase
 from provisioning.policy import Change
 from provisioning.policy.actions import DISCARDED_WORK
-from provisioning.selectors.sleep import CLOSURE_SUSPENSION, DEBT_SUSPENSION, OPERATOR_SUSPENSION, runs_for_last_backup
+from provisioning.selectors.suspensions import (
+    CLOSURE_SUSPENSION,
+    DEBT_SUSPENSION,
+    OPERATOR_SUSPENSION,
+    runs_for_last_backup,
+)
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.rollouts import RolloutInterruption, plan_interruption

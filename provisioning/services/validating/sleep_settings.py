@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from provisioning.domain.sleep import explain_inability
 from provisioning.errors import ConfirmationNeeded, UnsupportedChange
 from provisioning.models import Cluster
-from provisioning.policy.sleep import needs_confirmation, voids_confirmation
+from provisioning.policy.confirmations import needs_confirmation, voids_confirmation
 from tenants.actor import Actor, PrincipalKind
 
 _RISK = "This cluster is protected or not for development, and its clients must wait while it wakes."

@@ -109,7 +109,7 @@ def _check_ceilings(actor: Actor, row: Cluster, ceilings: Mapping[str, Any]) -> 
 
 
 def check_longer_hours(actor: Actor, row: Cluster) -> None:
-    """Check a locked cluster that is to sleep less."""
+    """Check a locked cluster that is to run for more hours."""
     running = footprint_of(row.size, row.expanded_disk_mib)
     _check(actor, row, running, before=replace(running, is_running=False))
 
@@ -133,7 +133,7 @@ def _is_dearer(prices: CurrentPrices, row: Cluster, before: Footprint | None, af
     footprints = load_standing_footprints(row.organization_id)
     own = footprints.pop(row.pk, None)
     if own and own.is_running and own.size != after.size:
-        # A sleeping cluster will wake with its new size.
+        # A cluster that is suspended for now will resume with its new size.
         before = own
         after = replace(after, is_running=True)
     others = list(footprints.values())

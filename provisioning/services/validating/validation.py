@@ -34,7 +34,7 @@ from provisioning.errors import (
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
 from provisioning.policy.kinds import declaration_of
 from provisioning.policy.needs import health_refusal
-from provisioning.selectors.sleep import runs_for_last_backup
+from provisioning.selectors.suspensions import runs_for_last_backup
 from provisioning.services import rollouts
 from provisioning.services.validating import ceilings, limits, region_choice, spending
 from provisioning.services.validating.sleep_settings import SleepSettings, sleep_fields

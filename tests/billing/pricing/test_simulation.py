@@ -31,7 +31,7 @@ def test_a_suspension_saves_only_the_running_time_of_development_clusters():
     result = replay(make_rules("100 spent suspend", "250 spent tell", amount=48_000), usage)
     # The month would have reached 250 % without the suspension.
     assert list(result.fired_at.values()) == [NOVEMBER.since + timedelta(days=10)]
-    assert (result.slept_seconds, result.saving) == ({DEVELOPMENT: 20 * 86_400}, 48_000)
+    assert (result.suspended_seconds, result.saving) == ({DEVELOPMENT: 20 * 86_400}, 48_000)
 
 
 def test_a_threshold_that_the_leap_day_reaches_fires_as_the_month_ends():
@@ -45,14 +45,14 @@ def test_nights_follow_daylight_saving(month, hours):
     period = Period(date(2026, month, 1))
     # In this zone, a month of UTC has only whole nights.
     rules = replace(make_rules("1 forecast suspend_at_night"), time_zone="America/Los_Angeles")
-    assert replay(rules, running(period.days), period).slept_seconds == {DEVELOPMENT: hours * 3600}
+    assert replay(rules, running(period.days), period).suspended_seconds == {DEVELOPMENT: hours * 3600}
 
 
 def test_a_cluster_that_ran_for_less_than_the_daytime_saves_nothing_at_night():
     result = replay(make_rules("1 spent suspend_at_night"), running(NOVEMBER.days, hours=13))
-    assert (len(result.fired_at), result.slept_seconds, result.saving) == (1, {}, 0)
+    assert (len(result.fired_at), result.suspended_seconds, result.saving) == (1, {}, 0)
 
 
 def test_the_sizes_of_one_day_share_its_daytime():
     usage = running(NOVEMBER.days, hours=12) + running(NOVEMBER.days, hours=12, size="large")
-    assert replay(make_rules("1 spent suspend_at_night"), usage).slept_seconds == {DEVELOPMENT: 29 * 11 * 3600}
+    assert replay(make_rules("1 spent suspend_at_night"), usage).suspended_seconds == {DEVELOPMENT: 29 * 11 * 3600}

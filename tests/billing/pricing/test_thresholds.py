@@ -7,7 +7,7 @@ import pytest
 
 from billing.enums import BudgetAction
 from billing.pricing.periods import Period
-from billing.pricing.thresholds import SleepOrder, list_orders
+from billing.pricing.thresholds import SuspensionOrder, list_orders
 from tests.billing.budget_rows import make_rules
 
 BERLIN = replace(make_rules(), time_zone="Europe/Berlin")
@@ -37,7 +37,7 @@ def test_only_actions_that_suspend_without_asking_need_arming_and_give_orders():
 
 def test_a_suspension_lasts_until_the_month_ends():
     since, action = utc("11-10T12:00"), BudgetAction.SUSPEND
-    assert orders_at(since + timedelta(days=3), action, since) == [SleepOrder(action, since, utc("12-01T00:00"))]
+    assert orders_at(since + timedelta(days=3), action, since) == [SuspensionOrder(action, since, utc("12-01T00:00"))]
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_a_suspension_lasts_until_the_month_ends():
 )
 def test_a_night_follows_the_local_clock(now, since, until):
     action = BudgetAction.SUSPEND_AT_NIGHT
-    assert orders_at(utc(now), action, utc(now)) == [SleepOrder(action, utc(since), utc(until))]
+    assert orders_at(utc(now), action, utc(now)) == [SuspensionOrder(action, utc(since), utc(until))]
 
 
 def test_a_night_that_begins_in_the_next_month_gives_no_order():

@@ -57,12 +57,12 @@ _UNCOVERED_NOTICE = timedelta(days=1)
 _PAYING = "A member is on the payment provider’s page."
 _FINISHING = "A restore or an upgrade has to finish first."
 _NO_PROVIDER = "The payment provider has not confirmed the payments."
-_ASLEEP = "The cluster sleeps, and will say whether it is in use when it wakes."
+_SUSPENDED = "The cluster is suspended for now, and will say whether it is in use when it runs again."
 _DISPUTED = "A bank may still decide that a disputed invoice is paid."
 _KEPT = "An operator’s suspension of the organization or of a cluster keeps the data."
 _NOT_DUE = "The time to pay the invoice has not ended yet."
 # These end by themselves, so they raise no alert. Each has the time until the next look.
-_EXPECTED_WAITS = {_ASLEEP: _SLOW_RETRY_INTERVAL, _DISPUTED: CHECK_INTERVAL, _NOT_DUE: CHECK_INTERVAL}
+_EXPECTED_WAITS = {_SUSPENDED: _SLOW_RETRY_INTERVAL, _DISPUTED: CHECK_INTERVAL, _NOT_DUE: CHECK_INTERVAL}
 
 
 def is_needed() -> bool:
@@ -195,7 +195,9 @@ def _is_ripe(case: SanctionCase, now: datetime) -> bool:
 def _ask_outside(case: SanctionCase, now: datetime) -> str:
     """Fetch the payments and the use that no event has announced. Return what has stayed unknown, or ""."""
     if case.cluster and not use.observe(case.cluster, now):
-        return _ASLEEP if use.is_asleep(case.cluster) else "The engine has not said whether it is in use."
+        if use.is_suspended_temporarily(case.cluster):
+            return _SUSPENDED
+        return "The engine has not said whether it is in use."
     if not compare_now(organization_id=case.organization_id, now=now):
         return _NO_PROVIDER
     review_holds(organization_id=case.organization_id, now=now)

@@ -13,8 +13,8 @@ from common.errors import ControlPlaneError
 from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, FormerState
 from provisioning.domain.releases import Feature, is_managed, supports
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Backup, Cluster, Operation, SleepState
-from provisioning.selectors.sleep import LAST_BACKUP, TEMPORARY_REASONS, runs_for_last_backup
+from provisioning.models import Backup, Cluster, Operation, SuspensionState
+from provisioning.selectors.suspensions import LAST_BACKUP, TEMPORARY_REASONS, runs_for_last_backup
 from provisioning.services.changes import save_change
 from provisioning.services.drills import drill_backup
 from provisioning.services.validating.validation import validate_backup, validate_resume, validate_suspend
@@ -81,8 +81,8 @@ def _find_own_start(row: Cluster, since: datetime) -> Operation | None:
 def _start(actor: Actor, row: Cluster) -> None:
     change = validate_resume(row)
     fields = dict(change.fields)
-    if SleepState.objects.filter(cluster=row, reason__in=TEMPORARY_REASONS).exists():
-        # This start ends its sleep, so its calendar would never wake it again.
+    if SuspensionState.objects.filter(cluster=row, reason__in=TEMPORARY_REASONS).exists():
+        # This start ends its suspension, so its schedule would never resume it again.
         fields["resumes_when_lifted"] = True
     save_change(actor, row, replace(change, fields=fields, changes={**change.changes, LAST_BACKUP: [False, True]}))
 

@@ -11,8 +11,8 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, SanctionCase, SleepState
-from provisioning.selectors.sleep import LAST_BACKUP, runs_for_last_backup
+from provisioning.models import Cluster, SanctionCase, SuspensionState
+from provisioning.selectors.suspensions import LAST_BACKUP, runs_for_last_backup
 from provisioning.services.changes import save_change
 from provisioning.services.cluster.clusters import suspend_cluster
 from provisioning.services.operator import suspensions
@@ -38,8 +38,8 @@ def suspend(case: SanctionCase) -> None:
         suspensions.suspend_for_debt(run, case.organization)
         return
     suspend_cluster(actor=run.actor, cluster_id=case.cluster_id)
-    # Otherwise its calendar would resume it.
-    SleepState.objects.filter(cluster=case.cluster_id).update(reason="", since=None, until=None)
+    # Otherwise its schedule would resume it.
+    SuspensionState.objects.filter(cluster=case.cluster_id).update(reason="", since=None, until=None)
 
 
 def would_discard_work(case: SanctionCase) -> bool:

@@ -23,13 +23,13 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedActivity
 from provisioning.models import Cluster, ClusterUse
 from provisioning.selectors.costs import load_standing_footprints
-from provisioning.selectors.sleep import TEMPORARY_REASONS, find_sleep, runs_for_last_backup
+from provisioning.selectors.suspensions import TEMPORARY_REASONS, find_suspension, runs_for_last_backup
 from provisioning.services.operator.sanctions.last_backups import has_former_data
 from provisioning.services.validating.spending import CUSTOMERS
 
 logger = logging.getLogger(__name__)
 
-# No whole day, so that the checks reach every hour of a sleep calendar.
+# No whole day, so that the checks reach every hour of a suspension schedule.
 INTERVAL = timedelta(hours=17)
 
 
@@ -48,7 +48,7 @@ def observe(row: Cluster, now: datetime) -> bool:
     ClusterUse.objects.filter(cluster=row).update(checked_at=now)
     # A cluster that sleeps because it is unused was read just before, and any use would have woken it.
     is_unchanged = row.is_asleep and row.health.serves and not row.region.unreachable_since
-    return activity is not None or is_unchanged or not (should_answer or is_asleep(row))
+    return activity is not None or is_unchanged or not (should_answer or is_suspended_temporarily(row))
 
 
 def observe_before_sleep(row: Cluster, now: datetime) -> None:
@@ -73,9 +73,9 @@ def _record(row: Cluster, activity: ObservedActivity | None, now: datetime) -> N
     )
 
 
-def is_asleep(row: Cluster) -> bool:
+def is_suspended_temporarily(row: Cluster) -> bool:
     """Return whether it runs at other hours. Only then can it say what it was used for."""
-    state = find_sleep(row)
+    state = find_suspension(row)
     return state is not None and state.reason in TEMPORARY_REASONS
 
 

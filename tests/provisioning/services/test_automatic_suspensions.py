@@ -1,4 +1,4 @@
-"""Calendars and budgets suspend and resume clusters, through the reconciler."""
+"""Schedules and budgets suspend and resume clusters, through the reconciler."""
 
 from datetime import UTC, datetime, timedelta
 
@@ -10,15 +10,15 @@ from billing.services import budgets
 from common.errors import Conflict, NotPermitted
 from provisioning import selectors, services
 from provisioning.domain.data_loss import DataLoss
-from provisioning.domain.enums import OperationKind, SleepReason
+from provisioning.domain.enums import OperationKind, SuspensionReason
 from provisioning.errors import ConfirmationNeeded
-from provisioning.models import Cluster, Installation, SleepState
-from provisioning.selectors.sleep import find_sleep
-from provisioning.services.cluster import sleep, sleep_requests
+from provisioning.models import Cluster, Installation, SuspensionState
+from provisioning.selectors.suspensions import find_suspension
+from provisioning.services.cluster import automatic_suspensions, suspension_requests
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.roles import Role
-from tests.billing.budget_rows import make_budget, make_calendar, make_question
+from tests.billing.budget_rows import make_budget, make_question, make_schedule
 from tests.billing.rows import make_price_book
 from tests.factories import make_person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
@@ -39,8 +39,8 @@ def cluster(region, alice):
 
 def runs_at(cluster, now):
     """Do what the clock process and a worker would, and return whether the cluster is meant to run."""
-    sleep.evaluate_due_budgets(now=now)
-    sleep.check_due_clusters(now=now)
+    automatic_suspensions.evaluate_due_budgets(now=now)
+    automatic_suspensions.check_due_clusters(now=now)
     reconcile_until_idle(cluster)
     return reloaded(cluster).lifecycle == "running"
 
@@ -51,25 +51,25 @@ def request_at(change, person, cluster, now):
 
 
 def reason_of(cluster):
-    state = find_sleep(reloaded(cluster))
+    state = find_suspension(reloaded(cluster))
     return state and state.reason
 
 
-def test_a_calendar_stops_and_starts_the_engine(alice, cluster):
-    make_calendar(alice, cluster, now=NOON)
+def test_a_schedule_stops_and_starts_the_engine(alice, cluster):
+    make_schedule(alice, cluster, now=NOON)
 
     assert runs_at(cluster, EVENING - MINUTE)
     assert not runs_at(cluster, EVENING)
     assert selectors.cluster(alice.actor, cluster.pk).phase == "suspended"
-    assert (reason_of(cluster), SleepState.objects.get().until) == (SleepReason.CALENDAR, MORNING)
+    assert (reason_of(cluster), SuspensionState.objects.get().until) == (SuspensionReason.SCHEDULE, MORNING)
     assert runs_at(cluster, MORNING)
     assert selectors.cluster(alice.actor, cluster.pk).is_available
-    events = AuditEvent.objects.filter(actor_label="Sleep calendar").order_by("at")
+    events = AuditEvent.objects.filter(actor_label="Suspension schedule").order_by("at")
     assert [event.action for event in events] == ["cluster.suspend_requested", "cluster.resume_requested"]
 
 
 def test_a_resume_wins_until_the_next_evening(alice, cluster):
-    make_calendar(alice, cluster, now=NOON)
+    make_schedule(alice, cluster, now=NOON)
     runs_at(cluster, EVENING)
     request_at(services.resume_cluster, alice, cluster, EVENING + HOUR)
 
@@ -77,8 +77,8 @@ def test_a_resume_wins_until_the_next_evening(alice, cluster):
     assert not runs_at(cluster, EVENING + DAY)
 
 
-def test_a_calendar_resumes_only_what_it_suspended(alice, cluster):
-    make_calendar(alice, cluster, now=NOON)
+def test_a_schedule_resumes_only_what_it_suspended(alice, cluster):
+    make_schedule(alice, cluster, now=NOON)
     runs_at(cluster, EVENING)
     request_at(services.resume_cluster, alice, cluster, EVENING + MINUTE)
     request_at(services.suspend_cluster, alice, cluster, EVENING + 2 * MINUTE)
@@ -87,48 +87,48 @@ def test_a_calendar_resumes_only_what_it_suspended(alice, cluster):
     assert reason_of(cluster) is None
 
 
-def test_removing_a_calendar_resumes_its_cluster(alice, cluster):
-    make_calendar(alice, cluster, now=EVENING + HOUR)
+def test_removing_a_schedule_resumes_its_cluster(alice, cluster):
+    make_schedule(alice, cluster, now=EVENING + HOUR)
     assert not runs_at(cluster, EVENING + HOUR)
 
-    sleep_requests.remove_calendar(actor=alice.actor, cluster_id=cluster.pk, now=EVENING + HOUR)
+    suspension_requests.remove_schedule(actor=alice.actor, cluster_id=cluster.pk, now=EVENING + HOUR)
 
     assert runs_at(cluster, EVENING + HOUR)
 
 
 @pytest.mark.parametrize("obstacle", [{"is_rolling_out": True}, {"pause_reason": "set_back"}])
 def test_a_refused_suspension_is_tried_again(alice, cluster, obstacle):
-    make_calendar(alice, cluster, now=NOON)
+    make_schedule(alice, cluster, now=NOON)
     Cluster.objects.update(**obstacle)
-    sleep.check_due_clusters(now=EVENING)
+    automatic_suspensions.check_due_clusters(now=EVENING)
     Cluster.objects.update(is_rolling_out=False, pause_reason="")
 
     assert runs_at(cluster, EVENING)
-    assert not runs_at(cluster, EVENING + sleep.RETRY_DELAY)
+    assert not runs_at(cluster, EVENING + automatic_suspensions.RETRY_DELAY)
 
 
-def test_a_backup_finishes_before_the_cluster_sleeps(alice, cluster):
-    make_calendar(alice, cluster, now=NOON)
+def test_a_backup_finishes_before_the_suspension(alice, cluster):
+    make_schedule(alice, cluster, now=NOON)
     backup = services.back_up_cluster(actor=alice.actor, cluster_id=cluster.pk)
 
     assert runs_at(cluster, EVENING)
-    assert not runs_at(cluster, EVENING + sleep.RETRY_DELAY)
+    assert not runs_at(cluster, EVENING + automatic_suspensions.RETRY_DELAY)
     assert cluster.operations.get(pk=backup.pk).state == "succeeded"
 
 
-def test_the_nodes_that_survived_a_loss_do_not_sleep(alice, cluster, region):
-    make_calendar(alice, cluster, now=NOON)
+def test_the_nodes_that_survived_a_loss_are_not_suspended(alice, cluster, region):
+    make_schedule(alice, cluster, now=NOON)
     region.clusters[cluster.pk].data_loss = DataLoss((0, 1), (2,))
     reconcile_now(cluster)
 
-    sleep.check_due_clusters(now=EVENING)
+    automatic_suspensions.check_due_clusters(now=EVENING)
 
     assert not cluster.operations.filter(kind="suspend").exists()
 
 
 @pytest.mark.parametrize("change", [{"stage": "test"}, {"stage": "prod"}, {"is_protected": True}])
-def test_other_clusters_sleep_only_with_a_confirmation(alice, cluster, change):
-    make_calendar(alice, cluster, now=NOON)
+def test_other_clusters_are_suspended_only_with_a_confirmation(alice, cluster, change):
+    make_schedule(alice, cluster, now=NOON)
     make_budget(alice, "1 spent suspend", is_armed=True, now=NOON)
     assert not runs_at(cluster, EVENING)
 
@@ -137,8 +137,8 @@ def test_other_clusters_sleep_only_with_a_confirmation(alice, cluster, change):
     assert runs_at(cluster, EVENING + MINUTE)
     assert runs_at(cluster, EVENING + DAY)
     with pytest.raises(ConfirmationNeeded):
-        make_calendar(alice, cluster, now=EVENING + DAY)
-    make_calendar(alice, cluster, now=EVENING + DAY, is_confirmed=True)
+        make_schedule(alice, cluster, now=EVENING + DAY)
+    make_schedule(alice, cluster, now=EVENING + DAY, is_confirmed=True)
     assert not runs_at(cluster, EVENING + DAY)
     assert runs_at(cluster, MORNING + DAY)
 
@@ -146,12 +146,12 @@ def test_other_clusters_sleep_only_with_a_confirmation(alice, cluster, change):
 @pytest.mark.parametrize("change", [{"stage": "prod"}, {"is_protected": True}])
 def test_a_confirmation_for_a_test_cluster_does_not_cover_what_it_becomes(alice, cluster, change):
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, stage="test")
-    make_calendar(alice, cluster, now=NOON, is_confirmed=True)
+    make_schedule(alice, cluster, now=NOON, is_confirmed=True)
 
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, **change)
 
     assert runs_at(cluster, EVENING)
-    make_calendar(alice, cluster, now=EVENING, is_confirmed=True)
+    make_schedule(alice, cluster, now=EVENING, is_confirmed=True)
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="renamed", **change)
     assert not runs_at(cluster, EVENING)
 
@@ -159,20 +159,20 @@ def test_a_confirmation_for_a_test_cluster_does_not_cover_what_it_becomes(alice,
 def test_a_stale_database_suspends_nothing(alice, cluster):
     make_budget(alice, "1 forecast suspend", amount=1, is_armed=True, now=database_now())
     Installation.objects.update_or_create(defaults={"stale_since": Now()})
-    sleep.run_due()
+    automatic_suspensions.run_due()
     assert reloaded(cluster).lifecycle == "running"
-    assert sleep.has_due()
+    assert automatic_suspensions.has_due()
 
     Installation.objects.update(stale_since=None)
-    sleep.run_due()
-    assert not sleep.has_due()
+    automatic_suspensions.run_due()
+    assert not automatic_suspensions.has_due()
 
 
 def test_several_clocks_suspend_a_cluster_once(committed, shared):
     (cluster,) = make_clusters(committed.organization, 1, region=shared.folder.name, due_seconds_ago=None)
-    make_calendar(committed, cluster, now=NOON)
+    make_schedule(committed, cluster, now=NOON)
 
-    race([lambda: sleep.check_due_clusters(now=EVENING)] * 4)
+    race([lambda: automatic_suspensions.check_due_clusters(now=EVENING)] * 4)
 
     assert [operation.kind for operation in cluster.operations.all()] == [OperationKind.SUSPEND]
 
@@ -184,17 +184,17 @@ def test_a_budget_suspends_once_armed_and_until_the_month_ends(alice, cluster):
     budgets.arm_budget(actor=alice.actor, revision=str(budget.revision), now=NOON)
 
     assert not runs_at(cluster, NOON)
-    assert reason_of(cluster) == SleepReason.BUDGET
+    assert reason_of(cluster) == SuspensionReason.BUDGET
     assert not runs_at(cluster, MONTH_END - MINUTE)
     assert runs_at(cluster, MONTH_END)
 
 
-def test_what_sleeps_at_night_comes_back_in_the_morning(alice, cluster):
+def test_what_is_suspended_at_night_comes_back_in_the_morning(alice, cluster):
     make_budget(alice, "100 spent suspend_at_night", is_armed=True, now=NOON)
 
     assert runs_at(cluster, EVENING)
     assert not runs_at(cluster, EVENING + 2 * HOUR)
-    assert reason_of(cluster) == SleepReason.BUDGET_AT_NIGHT
+    assert reason_of(cluster) == SuspensionReason.BUDGET_AT_NIGHT
     assert runs_at(cluster, MORNING)
 
 
@@ -235,7 +235,7 @@ def test_a_confirmed_suspension_lasts_until_somebody_resumes(acorn, alice, clust
     make_question(alice)
 
     def answer(person, chosen):
-        sleep_requests.answer_budget(actor=person.actor, cluster_ids=[str(chosen.pk)], now=database_now())
+        suspension_requests.answer_budget(actor=person.actor, cluster_ids=[str(chosen.pk)], now=database_now())
 
     with pytest.raises(NotPermitted):
         answer(make_person(acorn, role=Role.BILLING), cluster)
@@ -244,4 +244,4 @@ def test_a_confirmed_suspension_lasts_until_somebody_resumes(acorn, alice, clust
     answer(alice, cluster)
 
     assert not runs_at(cluster, MONTH_END)
-    assert reason_of(cluster) == SleepReason.BUDGET_CONFIRMED
+    assert reason_of(cluster) == SuspensionReason.BUDGET_CONFIRMED

@@ -1,4 +1,4 @@
-"""The REST view of a cluster's sleep calendar."""
+"""The REST view of a cluster's suspension schedule, whose fixed name in the API is `sleep-calendar`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from django.db import transaction
-from drf_spectacular.utils import extend_schema
+from drf_spectacular.utils import extend_schema, extend_schema_serializer
 from rest_framework import serializers, status
 from rest_framework.request import Request
 from rest_framework.response import Response
@@ -15,8 +15,8 @@ from billing.pricing.hours import WEEKDAYS, format_hours, parse_hours
 from provisioning import selectors
 from provisioning.api.base import ActorView
 from provisioning.api.queries import DryRunQuery
-from provisioning.selectors import sleep as read
-from provisioning.services.cluster import sleep_requests
+from provisioning.selectors import suspensions as read
+from provisioning.services.cluster import suspension_requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
@@ -25,7 +25,7 @@ from tenants.api.strict import accepts
 from tenants.db_time import database_now
 
 if TYPE_CHECKING:
-    from provisioning.models import Cluster, SleepCalendar
+    from provisioning.models import Cluster, SuspensionSchedule
 
 
 class _Hours(StrictSerializer):
@@ -35,7 +35,8 @@ class _Hours(StrictSerializer):
     time_zone = serializers.CharField(help_text="An IANA name, such as Europe/Berlin.")
 
 
-class SleepCalendarChange(_Hours):
+@extend_schema_serializer(component_name="SleepCalendarChange")
+class SuspensionScheduleChange(_Hours):
     """The hours in which a cluster runs."""
 
     is_confirmed = serializers.BooleanField(
@@ -43,69 +44,73 @@ class SleepCalendarChange(_Hours):
     )
 
 
-class SleepPreviewSchema(ResponseSchema):
-    """What a calendar would mean. `since` and `until` are those of the present or next sleep."""
+@extend_schema_serializer(component_name="SleepPreviewSchema")
+class SchedulePreviewSchema(ResponseSchema):
+    """What a schedule would mean. `since` and `until` are those of the present or next suspension."""
 
-    hours_asleep = serializers.FloatField(help_text="In a week.")
+    hours_asleep = serializers.FloatField(source="hours_suspended", help_text="The hours suspended in a week.")
     saving = serializers.IntegerField(help_text="In a month, in minor units.")
     currency = serializers.CharField()
     since = serializers.DateTimeField()
     until = serializers.DateTimeField()
-    is_asleep_now = serializers.BooleanField()
+    is_asleep_now = serializers.BooleanField(source="is_suspended_now", help_text="Whether that suspension has begun.")
 
 
-class SleepCalendarSchema(_Hours):
-    """The hours in which a cluster runs. It sleeps at all other times."""
+@extend_schema_serializer(component_name="SleepCalendarSchema")
+class SuspensionScheduleSchema(_Hours):
+    """The hours in which a cluster runs. It is suspended at all other times."""
 
     is_active = serializers.BooleanField(help_text="False if the cluster now needs a confirmation that this lacks.")
     confirmed_by = serializers.CharField(allow_null=True)
-    preview = SleepPreviewSchema(required=False, help_text="Only in a dry run.")
+    preview = SchedulePreviewSchema(required=False, help_text="Only in a dry run.")
 
 
-class SleepCalendarView(ActorView):
-    """One cluster's sleep calendar."""
+class SuspensionScheduleView(ActorView):
+    """One cluster's suspension schedule."""
 
-    @extend_schema(operation_id="get_sleep_calendar", summary="Read a sleep calendar", responses=SleepCalendarSchema)
+    @extend_schema(
+        operation_id="get_sleep_calendar", summary="Read a suspension schedule", responses=SuspensionScheduleSchema
+    )
     def get(self, request: Request, cluster_id: UUID) -> Response:
-        """Return the hours in which the cluster runs, or 404 if it has no calendar."""
+        """Return the hours in which the cluster runs, or 404 if it has no schedule."""
         cluster = selectors.cluster(self.actor, cluster_id).row
-        return Response(_represent(read.get_calendar(cluster), cluster))
+        return Response(_represent(read.get_schedule(cluster), cluster))
 
     @extend_schema(
         operation_id="set_sleep_calendar",
-        summary="Set a sleep calendar",
-        request=SleepCalendarChange,
-        responses=SleepCalendarSchema,
+        summary="Set a suspension schedule",
+        request=SuspensionScheduleChange,
+        responses=SuspensionScheduleSchema,
     )
     @accepts(DryRunQuery)
     @idempotent()
     def put(self, request: Request, cluster_id: UUID) -> Response:
         """Set the hours in which the cluster runs. Outside them it is suspended, also right now."""
         cluster = selectors.cluster(self.actor, cluster_id).row
-        body = read_body(SleepCalendarChange, request)
+        body = read_body(SuspensionScheduleChange, request)
         hours = parse_hours(body["weekdays"], body["starts"], body["ends"], body["time_zone"])
         now = database_now()
         with transaction.atomic():
-            calendar = sleep_requests.save_calendar(
+            schedule = suspension_requests.save_schedule(
                 actor=self.actor, cluster_id=cluster_id, hours=hours, is_confirmed=body["is_confirmed"], now=now
             )
             transaction.set_rollback(self.query["dry_run"])
-        result = _represent(calendar, cluster)
+        result = _represent(schedule, cluster)
         if self.query["dry_run"]:
-            result["preview"] = SleepPreviewSchema(read.preview_calendar(cluster, hours, now)).data
+            result["preview"] = SchedulePreviewSchema(read.preview_schedule(cluster, hours, now)).data
         return Response(result)
 
-    @extend_schema(operation_id="delete_sleep_calendar", summary="Remove a sleep calendar", responses={204: None})
+    @extend_schema(operation_id="delete_sleep_calendar", summary="Remove a suspension schedule", responses={204: None})
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID) -> Response:
-        """Remove the calendar. If it has suspended the cluster, the cluster is resumed."""
-        sleep_requests.remove_calendar(actor=self.actor, cluster_id=cluster_id, now=database_now())
+        """Remove the schedule. If it has suspended the cluster, the cluster is resumed."""
+        suspension_requests.remove_schedule(actor=self.actor, cluster_id=cluster_id, now=database_now())
         return Response(status=status.HTTP_204_NO_CONTENT)
 
 
-def _represent(calendar: SleepCalendar, cluster: Cluster) -> dict[str, Any]:
+def _represent(schedule: SuspensionSchedule, cluster: Cluster) -> dict[str, Any]:
     return {
-        **format_hours(calendar.hours),
-        "is_active": read.is_calendar_active(calendar, cluster),
-        "confirmed_by": calendar.confirmed_by or None,
+        **format_hours(schedule.hours),
+        "is_active": read.is_schedule_active(schedule, cluster),
+        "confirmed_by": schedule.confirmed_by or None,
     }

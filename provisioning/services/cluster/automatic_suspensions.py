@@ -1,4 +1,4 @@
-"""Suspends and resumes clusters for their calendars and budgets. Several clock processes may do so at once.
+"""Suspends and resumes clusters for their schedules and budgets. Several clock processes may do so at once.
 
 Each check compares what is wanted now with the cluster, so one that is late, repeated or cut off does no harm.
 """
@@ -14,15 +14,16 @@ from django.db import transaction
 from django.db.models import F, Q, QuerySet
 
 from billing.enums import BudgetAction
-from billing.selectors.budgets import list_armed_budgets, list_sleep_orders
+from billing.selectors.budgets import list_armed_budgets, list_suspension_orders
 from billing.services import budget_evaluation
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OPEN_STATES, OperationKind, SleepReason
+from provisioning.domain.enums import OPEN_STATES, OperationKind, SuspensionReason
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation, SleepState
+from provisioning.models import Cluster, Operation, SuspensionState
+from provisioning.policy.confirmations import needs_confirmation
 from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS
-from provisioning.policy.sleep import Sleep, choose_sleep, needs_confirmation
-from provisioning.selectors import sleep as read
+from provisioning.policy.suspensions import Suspension, choose_suspension
+from provisioning.selectors import suspensions as read
 from provisioning.services import stale_database
 from provisioning.services.cluster.clusters import resume_cluster, suspend_cluster
 from provisioning.sql import is_unavailable
@@ -35,12 +36,15 @@ logger = logging.getLogger(__name__)
 BATCH = 500
 RETRY_DELAY = timedelta(minutes=1)
 
-_BUDGET_REASONS = {BudgetAction.SUSPEND_AT_NIGHT: SleepReason.BUDGET_AT_NIGHT, BudgetAction.SUSPEND: SleepReason.BUDGET}
+_BUDGET_REASONS = {
+    BudgetAction.SUSPEND_AT_NIGHT: SuspensionReason.BUDGET_AT_NIGHT,
+    BudgetAction.SUSPEND: SuspensionReason.BUDGET,
+}
 # Operations and the audit trail name these as the actor, and so say why.
 _ACTOR_LABELS = {
-    SleepReason.CALENDAR: "Sleep calendar",
-    SleepReason.BUDGET_AT_NIGHT: "Budget’s night rule",
-    SleepReason.BUDGET: "Budget",
+    SuspensionReason.SCHEDULE: "Suspension schedule",
+    SuspensionReason.BUDGET_AT_NIGHT: "Budget’s night rule",
+    SuspensionReason.BUDGET: "Budget",
 }
 
 
@@ -55,7 +59,7 @@ def run_due() -> None:
     if not stale_database.is_stale():
         try:
             evaluate_due_budgets(now=database_now())
-        finally:  # a budget that fails must not keep clusters asleep
+        finally:  # a budget that fails must not keep clusters suspended
             check_due_clusters(now=database_now())
 
 
@@ -67,14 +71,16 @@ def evaluate_due_budgets(*, now: datetime) -> None:
             clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=suspending)
             request_checks(clusters.order_by("pk").only("organization_id"), now=now)
             # A budget may have been changed and armed again before anything saw it disarmed.
-            asleep = SleepState.objects.filter(organization_id__in=claimed, reason__in=_BUDGET_REASONS.values())
-            asleep.update(due_at=now)
+            suspended = SuspensionState.objects.filter(organization_id__in=claimed, reason__in=_BUDGET_REASONS.values())
+            suspended.update(due_at=now)
 
 
 def request_checks(clusters: Iterable[Cluster], *, now: datetime) -> None:
     """Make these clusters due for a check."""
-    states = [SleepState(organization_id=row.organization_id, cluster=row, due_at=now) for row in clusters]
-    SleepState.objects.bulk_create(states, update_conflicts=True, unique_fields=["cluster"], update_fields=["due_at"])
+    states = [SuspensionState(organization_id=row.organization_id, cluster=row, due_at=now) for row in clusters]
+    SuspensionState.objects.bulk_create(
+        states, update_conflicts=True, unique_fields=["cluster"], update_fields=["due_at"]
+    )
 
 
 def check_due_clusters(*, now: datetime) -> None:
@@ -85,17 +91,17 @@ def check_due_clusters(*, now: datetime) -> None:
         except Exception as error:  # error boundary: one cluster must not block the rest of the batch
             if is_unavailable(error):
                 raise
-            logger.exception("sleep check failed", extra={"cluster_id": cluster_id})
+            logger.exception("suspension check failed", extra={"cluster_id": cluster_id})
 
 
-def _list_due(now: datetime) -> QuerySet[SleepState]:
+def _list_due(now: datetime) -> QuerySet[SuspensionState]:
     has_changed = ~Q(checked_generation=F("cluster__spec_generation"))
     is_disarmed = Q(reason__in=_BUDGET_REASONS.values()) & ~Q(
         organization__in=list_armed_budgets().values("organization")
     )
-    return SleepState.objects.filter(Q(due_at__lte=now) | has_changed | is_disarmed, cluster__deleted_at=None).exclude(
-        cluster__lifecycle=Lifecycle.DELETED
-    )
+    return SuspensionState.objects.filter(
+        Q(due_at__lte=now) | has_changed | is_disarmed, cluster__deleted_at=None
+    ).exclude(cluster__lifecycle=Lifecycle.DELETED)
 
 
 @transaction.atomic
@@ -106,35 +112,35 @@ def _check_cluster(cluster_id: UUID, now: datetime) -> None:
     if cluster is None or (state := due.first()) is None:
         return
     overruled_at = read.find_overruled_at(cluster)
-    if not read.is_asleep(state, cluster, overruled_at):
-        _describe_sleep(state, None, now)
-    sleep, state.due_at = choose_sleep(_list_wanted(cluster, now), overruled_at=overruled_at, now=now)
-    if not _follow(cluster, state, sleep, now):
+    if not read.is_current(state, cluster, overruled_at):
+        _describe_suspension(state, None, now)
+    suspension, state.due_at = choose_suspension(_list_wanted(cluster, now), overruled_at=overruled_at, now=now)
+    if not _follow(cluster, state, suspension, now):
         state.due_at = now + RETRY_DELAY
     state.checked_generation = Cluster.objects.values_list("spec_generation", flat=True).get(pk=cluster_id)
     state.save()
 
 
-def _list_wanted(cluster: Cluster, now: datetime) -> Iterator[Sleep]:
-    calendar = read.find_calendar(cluster)
-    if calendar and read.is_calendar_active(calendar, cluster):
-        since, until = calendar.hours.find_pause(now)
-        yield Sleep(SleepReason.CALENDAR, max(since, calendar.saved_at), until)
+def _list_wanted(cluster: Cluster, now: datetime) -> Iterator[Suspension]:
+    schedule = read.find_schedule(cluster)
+    if schedule and read.is_schedule_active(schedule, cluster):
+        since, until = schedule.hours.find_pause(now)
+        yield Suspension(SuspensionReason.SCHEDULE, max(since, schedule.saved_at), until)
     if not needs_confirmation(cluster.stage, is_protected=cluster.is_protected):
-        for order in list_sleep_orders(cluster.organization_id, now):
-            yield Sleep(_BUDGET_REASONS[order.action], order.since, order.until)
+        for order in list_suspension_orders(cluster.organization_id, now):
+            yield Suspension(_BUDGET_REASONS[order.action], order.since, order.until)
 
 
-def _follow(cluster: Cluster, state: SleepState, sleep: Sleep | None, now: datetime) -> bool:
-    """Bring the cluster and its state in line with `sleep`. Return False if that must wait."""
+def _follow(cluster: Cluster, state: SuspensionState, suspension: Suspension | None, now: datetime) -> bool:
+    """Bring the cluster and its state in line with `suspension`. Return False if that must wait."""
     if state.reason in read.TEMPORARY_REASONS:
-        if sleep is None and not _try_change(resume_cluster, cluster, SleepReason(state.reason)):
+        if suspension is None and not _try_change(resume_cluster, cluster, SuspensionReason(state.reason)):
             return False
-        _describe_sleep(state, sleep, now)
-    elif sleep and cluster.lifecycle == Lifecycle.RUNNING:
-        if _must_keep_running(cluster) or not _try_change(suspend_cluster, cluster, sleep.reason):
+        _describe_suspension(state, suspension, now)
+    elif suspension and cluster.lifecycle == Lifecycle.RUNNING:
+        if _must_keep_running(cluster) or not _try_change(suspend_cluster, cluster, suspension.reason):
             return False
-        _describe_sleep(state, sleep, now)
+        _describe_suspension(state, suspension, now)
     return True
 
 
@@ -146,11 +152,14 @@ def _must_keep_running(cluster: Cluster) -> bool:
     return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
 
 
-def _describe_sleep(state: SleepState, sleep: Sleep | None, now: datetime) -> None:
-    state.reason, state.since, state.until = (sleep.reason, now, sleep.until) if sleep else ("", None, None)
+def _describe_suspension(state: SuspensionState, suspension: Suspension | None, now: datetime) -> None:
+    if suspension:
+        state.reason, state.since, state.until = suspension.reason, now, suspension.until
+    else:
+        state.reason, state.since, state.until = "", None, None
 
 
-def _try_change(change: Callable[..., Operation], cluster: Cluster, reason: SleepReason) -> bool:
+def _try_change(change: Callable[..., Operation], cluster: Cluster, reason: SuspensionReason) -> bool:
     if cluster.pause_reason:  # its row may be outdated
         return False
     permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
@@ -158,6 +167,6 @@ def _try_change(change: Callable[..., Operation], cluster: Cluster, reason: Slee
     try:
         change(actor=actor, cluster_id=cluster.pk)
     except ControlPlaneError as error:
-        logger.info("sleep change postponed: %s", error.code, extra={"cluster_id": cluster.pk})
+        logger.info("suspension change postponed: %s", error.code, extra={"cluster_id": cluster.pk})
         return False
     return True
