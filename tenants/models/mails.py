@@ -47,6 +47,11 @@ class MailKind(models.TextChoices):
     GROWTH_BLOCKED = "growth_blocked"
 
 
+def list_mail_kinds() -> list[tuple[str, str]]:
+    """Return the choices of `OutgoingMail.kind`. Migrations name this function, so a new kind needs no migration."""
+    return MailKind.choices
+
+
 class OutgoingMail(models.Model):
     """A queued mail. It stores only ids, so links and bodies never appear in the database or the broker.
 
@@ -55,7 +60,7 @@ class OutgoingMail(models.Model):
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    kind = models.CharField(max_length=24, choices=MailKind.choices)
+    kind = models.CharField(max_length=24, choices=list_mail_kinds)
     user = models.ForeignKey(User, null=True, on_delete=models.CASCADE, related_name="+")
     address = models.EmailField()
     invitation = models.ForeignKey(Invitation, null=True, on_delete=models.CASCADE, related_name="+")
