@@ -87,7 +87,7 @@ check-structure:
 
 check-migrations:
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
-	$(PYTEST) --quiet tests/architecture/test_migrations.py
+	$(PYTEST) --quiet tests/architecture/test_migrations.py tests/architecture/test_database_objects.py
 
 check-manual:
 	$(MANUAL) --check
@@ -132,7 +132,7 @@ coverage: setup-development ## Report the line and branch coverage of the quick 
 	@$(COVERAGE) html
 
 # Generated files ------------------------------------------------------------------------------------------------------
-.PHONY: docs docs-serve screenshots contract lock lock-programs
+.PHONY: docs docs-serve screenshots contract migrations lock lock-programs
 
 docs: setup-development ## Generate the reference from the code, and build the manual's site (`make docs-serve` also serves it)
 	$(MANUAL)
@@ -149,6 +149,13 @@ contract: setup-development #: Export the routes that the engine declares, for t
 	@mv build/contract.json provisioning/workflows/contract.json
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file --view-routes > build/view_routes.json
 	@mv build/view_routes.json engine/flowplane_engine/protocol/routes/
+
+migrations: setup-development #: Write the migrations for changed models, functions, triggers and policies (NAME=what_changes)
+	@$(if $(CHOSEN),,$(error Missing NAME. Usage: make migrations NAME=what_changes))
+	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --no-header --name "$(NAME)"
+	$(BIN)/python -m tools.testbench -- $(BIN)/python -m tools.database_objects "$(NAME)"
+	$(BIN)/ruff check --quiet --select I --fix tenants/migrations billing/migrations provisioning/migrations
+	$(BIN)/ruff format --quiet tenants/migrations billing/migrations provisioning/migrations
 
 lock: setup-development lock-programs #: Regenerate the lock files (UPGRADE=1: with the newest versions)
 	for name in engine log-server conformance client runtime embedded development bench peers fuzzing camunda7-clients compiler; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \

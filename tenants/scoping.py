@@ -1,6 +1,6 @@
 """Tenant isolation in two layers: query scoping here, and row-level security in the database.
 
-The policies (see the first migrations) read three transaction-local settings that identify the caller. The settings end
+The policies in `models/database/` read three transaction-local settings that identify the caller. The settings end
 with the transaction. Each web request runs in one (`ATOMIC_REQUESTS`).
 """
 

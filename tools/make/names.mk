@@ -14,7 +14,7 @@ endef
 
 # Without these two checks, a slip would start hours of the wrong work.
 ifneq ($(and $(CHOSEN),$(filter test test-slow test-engine test-promises coverage,$(MAKECMDGOALS))),)
-$(error Only test-all, bench and chaos take a NAME. For one suite, use `make test-all NAME=$(CHOSEN)`)
+$(error Only test-all, bench, chaos and migrations take a NAME. For one suite, use `make test-all NAME=$(CHOSEN)`)
 endif
 NAMES := list $(call names_in,bench) $(call names_in,chaos) all slow promises faults servers browser compiled kubernetes
 ALSO_TARGETS := engine static-stability
