@@ -516,12 +516,8 @@ class Engine:
 
         return Imports(self._tokens, self._catcher, self._suspensions, self._execution.run)
 
-    def extend_import(self, command: Callable[[Imports], _T]) -> _T:
-        """Run one of those that add to the state."""
-        return command(self.imports)
-
-    def settle_import(self, command: Callable[[Imports], _T]) -> _T:
-        """Run one of the others, which a full node must still take."""
+    def run_import(self, command: Callable[[Imports], _T]) -> _T:
+        """Run one of those commands."""
         return command(self.imports)
 
     def plan_deployment(self, read: list[tuple[str, Model]], max_format: int = LATEST_FORMAT) -> DeploymentPlan:

@@ -11,10 +11,10 @@ from tools.bench.engine_inside.calls.counts import KINDS, count_order, running_c
 
 # The calls and the appends of one order. `python -m benchmark.calls` prints them.
 BUDGETS = {
-    "grpc-plain": (1425, 4),
+    "grpc-plain": (1422, 4),
     "grpc-message": (1864, 5),
-    "rest-plain": (2158, 7),
-    "rest-message": (2638, 8),
+    "rest-plain": (2143, 7),
+    "rest-message": (2623, 8),
 }
 # The shortest order has four requests, so one more call for each request is too much.
 SPARE_CALLS = 3

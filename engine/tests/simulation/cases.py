@@ -6,6 +6,7 @@ from functools import cache
 
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.errors import Overloaded, Unavailable
+from flowplane_engine.node.gateway.grpc_messages import InstanceStart, JobCompletion, MessagePublication, Signal
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.refusals import Refused
 from tests.languages.bpmn import build as b
@@ -103,12 +104,10 @@ class Command:
     async def send(self, cell):
         variables = {"command": self.name}
         if self.action == "signal":
-            request = gateway.BroadcastSignalRequest(signalName=self.case, variables=json.dumps(variables))
+            request = Signal(self.case, json.dumps(variables))
             return await cell.call("BroadcastSignal", request)
         if self.action == "complete":
-            request = gateway.CompleteJobRequest(
-                jobKey=cell.cluster.find_job(self.case), variables=json.dumps(variables)
-            )
+            request = JobCompletion(cell.cluster.find_job(self.case), json.dumps(variables))
             return await cell.call("CompleteJob", request)
         if self.action != "start":
             return await self._publish(cell, self.action, variables, self.seconds)
@@ -118,14 +117,12 @@ class Command:
         return await cell.call("CreateProcessInstance", make_start(self.kind, variables))
 
     async def _publish(self, cell, name, variables, ttl):
-        request = gateway.PublishMessageRequest(
-            name=name, correlationKey=self.case, timeToLive=ttl * 1000, variables=json.dumps(variables)
-        )
+        request = MessagePublication(name, self.case, ttl_ms=ttl * 1000, variables=json.dumps(variables))
         return await cell.call("PublishMessage", request)
 
 
 def make_start(process_id, variables):
-    return gateway.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=json.dumps(variables))
+    return InstanceStart(process_id, version=-1, variables=json.dumps(variables))
 
 
 def plan_case(chance, kind, number, begins_at):

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from math import inf
 
 from flowplane_engine.core.records.requests import JobAmount
+from flowplane_engine.node.gateway.grpc_messages import JobCompletion
 from flowplane_engine.node.gateway.own_protocol import NewJobLimit
 from flowplane_engine.node.gateway.protocol import gateway
 from tests.simulation.cases import REFUSALS, make_start
@@ -37,11 +38,8 @@ async def add_jobs(cluster, partition, count):
 
     async def add_one():
         with suppress(*REFUSALS):
-            keys.append(
-                (
-                    await cell.call_partition(partition, "CreateProcessInstance", make_start("job", {}))
-                ).processInstanceKey
-            )
+            started = await cell.call_partition(partition, "CreateProcessInstance", make_start("job", {}))
+            keys.append(started.key)
 
     await asyncio.gather(*(add_one() for _ in range(count)))
     return keys
@@ -75,7 +73,7 @@ async def work(cell, chance):
     async def complete(job):
         await asyncio.sleep(chance.uniform(0.1, 1))
         with suppress(*REFUSALS):
-            await cell.call("CompleteJob", gateway.CompleteJobRequest(jobKey=job.key))
+            await cell.call("CompleteJob", JobCompletion(job.key))
 
     async with asyncio.TaskGroup() as tasks:
         while True:

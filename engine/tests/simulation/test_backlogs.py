@@ -7,6 +7,7 @@ import pytest
 from flowplane_engine.core.waits import backlogs
 from flowplane_engine.node.gateway.calls.jobs import throw_error
 from flowplane_engine.node.gateway.execution import run_on
+from flowplane_engine.node.gateway.grpc_messages import JobError, MessagePublication
 from flowplane_engine.node.gateway.protocol import gateway
 from tests.core.partitions import key_at
 from tests.core.waits.races import A, model
@@ -30,7 +31,7 @@ async def prepare(cluster, count):
     await cluster.cells[1].call("DeployResource", gateway.DeployResourceRequest(resources=[resource]))
     await asyncio.sleep(5)
     for _ in range(count):
-        message = gateway.PublishMessageRequest(name="A", correlationKey=KEY, timeToLive=600_000)
+        message = MessagePublication("A", KEY, ttl_ms=600_000)
         await cluster.cells[1].call("PublishMessage", message)
 
 
@@ -42,7 +43,7 @@ async def start_and_throw(cluster):
     async def act(_):
         partition.begin(partition.engine.create_instance, "process", json.dumps({"id": KEY}).encode())
         (job_key,) = partition.engine.state.ready_jobs["work"]
-        await run_on(partition, throw_error, gateway.ThrowErrorRequest(jobKey=job_key, errorCode="declined"))
+        await run_on(partition, throw_error, JobError(job_key, "declined"))
 
     await cell.run(act, None)
     return {job_type: len(jobs) for job_type, jobs in partition.engine.state.ready_jobs.items()}

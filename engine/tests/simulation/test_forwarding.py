@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 from flowplane_engine.node.gateway.calls.events import publish_message
+from flowplane_engine.node.gateway.grpc_messages import MessagePublication
 from flowplane_engine.node.gateway.leaders import Leaders
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from tests.core.partitions import key_at
 from tests.simulation import cluster as simulation
@@ -14,7 +14,7 @@ from tests.simulation import faults
 
 def test_a_call_that_is_passed_on_twice_may_be_repeated_if_its_last_node_falls_silent(monkeypatch):
     monkeypatch.setattr(simulation, "CALL_SECONDS", 60)
-    message = gateway.PublishMessageRequest(name="A", correlationKey=key_at(1), timeToLive=600_000)
+    message = MessagePublication("A", key_at(1), ttl_ms=600_000)
 
     async def scenario(cluster):
         await asyncio.sleep(5)

@@ -10,6 +10,7 @@ from flowplane_engine.node.gateway.calls.decisions import evaluate_decision
 from flowplane_engine.node.gateway.calls.events import publish_message
 from flowplane_engine.node.gateway.calls.starts import create_instance
 from flowplane_engine.node.gateway.commands import Commands
+from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation, InstanceStart, MessagePublication
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions import view_lag
 from flowplane_engine.node.partitions.backpressure import Backpressure
@@ -75,7 +76,7 @@ def test_one_view_that_keeps_the_history_is_enough(views, lag):
     [(0.5, 0, 600, 0), (0.6, 0, 500, 1), (0.6, 2**20, 16, 0.03), (0.85, 0, 8, 4.43), (0.9, 0, 0, 0)],
 )
 def test_concurrent_starts_wait_in_a_bounded_queue(monkeypatch, lag, size, accepted, longest):
-    waits, request = [0], gateway.CreateProcessInstanceRequest(variables="x" * size)
+    waits, request = [0], InstanceStart(variables="x" * size)
     monkeypatch.setattr(start_throttle, "monotonic", lambda: 1)
     monkeypatch.setattr(start_throttle, "sleep", lambda it: asyncio.sleep(0, waits.append(it)))
     commands = serve(StartThrottle(knowing((ACTIVE, lag))), lambda: None)
@@ -100,7 +101,7 @@ def test_decisions_and_polls_wait_until_the_view_has_caught_up(name):
         commands = serve(throttle, lags.copy)
         if name == "ActivateJobs":
             return await anext(commands.activate_jobs(gateway.ActivateJobsRequest()))
-        return await commands.run(evaluate_decision, gateway.EvaluateDecisionRequest())
+        return await commands.run(evaluate_decision, DecisionEvaluation())
 
     assert asyncio.run(call()) == []
 
@@ -111,7 +112,7 @@ def test_a_message_is_published_at_once_and_only_its_response_waits():
     throttle.find_lag_seconds = lambda: lags.pop(0) if lags else 0
 
     async def publish():
-        return await serve(throttle, lags.copy).run(publish_message, gateway.PublishMessageRequest())
+        return await serve(throttle, lags.copy).run(publish_message, MessagePublication())
 
     unread_at_publication = asyncio.run(publish())
 

@@ -15,6 +15,7 @@ from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
+    from flowplane_engine.support.replies import Reply
 
 # The release of Camunda 7 whose API this follows.
 API_VERSION: Final = "7.24.0"
@@ -51,14 +52,12 @@ async def _get_xml(request: Camunda7Request, lookup: str = "GET /decision-defini
 
 
 @route("POST", "/decision-definition/key/{name}/evaluate", scopes=(Scope.WRITE_INSTANCES,))
-async def _evaluate_latest(request: Camunda7Request) -> bytes:
+def _evaluate_latest(request: Camunda7Request) -> Reply[bytes]:
     variables = to_stored(request.read(_DecisionBody).variables)
-    await request.cluster.commands.yield_to_view()
-    return await request.cluster.run(0, Evaluate(request.names[0], 0), variables)
+    return request.cluster.run(0, Evaluate(request.names[0], 0), variables)
 
 
 @route("POST", "/decision-definition/{id}/evaluate", scopes=(Scope.WRITE_INSTANCES,))
-async def _evaluate_version(request: Camunda7Request) -> bytes:
+def _evaluate_version(request: Camunda7Request) -> Reply[bytes]:
     variables = to_stored(request.read(_DecisionBody).variables)
-    await request.cluster.commands.yield_to_view()
-    return await request.cluster.run(0, Evaluate("", request.key), variables)
+    return request.cluster.run(0, Evaluate("", request.key), variables)

@@ -11,6 +11,7 @@ from flowplane_engine.node.camunda7.request import Camunda7Request, make_router
 from flowplane_engine.node.gateway.calls.definitions import get_process_xml
 from flowplane_engine.node.gateway.calls.deletions import delete_deployment, delete_resource
 from flowplane_engine.node.gateway.calls.instances import cancel_instance
+from flowplane_engine.node.gateway.grpc_messages import InstanceCancellation
 from flowplane_engine.node.gateway.own_protocol import DeploymentRemoval, Lookup
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
@@ -67,7 +68,7 @@ async def _delete(request: Camunda7Request, versions: list[int], delete: Callabl
     progress = "Some instances may have been cancelled. Repeat the request."
     try:
         for root in roots:
-            await _remove(request, cancel_instance, gateway.CancelProcessInstanceRequest(processInstanceKey=root))
+            await _remove(request, cancel_instance, InstanceCancellation(root))
         deleted = await delete()
         while deleted:
             way_out = f"POST /v2/resources/KEY/deletion with deleteHistory, for {', '.join(map(str, deleted))}"

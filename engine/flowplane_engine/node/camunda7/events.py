@@ -18,7 +18,7 @@ from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluste
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.calls.events import broadcast_signal
 from flowplane_engine.node.gateway.camunda7.commands import Deliver, SendToAll, Start
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages import Signal
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.server.trace_context import TRACEPARENT
@@ -42,7 +42,7 @@ class _MessageBody(Body):
 
     message_name: Annotated[str, msgspec.Meta(min_length=1, max_length=999)]
     business_key: BusinessKey | None = None
-    process_instance_id: str | int | None = None
+    process_instance_id: str | None = None
     correlation_keys: Variables = {}
     local_correlation_keys: Variables = {}
     process_variables: Variables = {}
@@ -69,7 +69,7 @@ class _Correlation:
         self._cluster = cluster
         self._body = body
         self.has_receivers = True
-        self._business_key = "" if body.business_key is None else str(body.business_key)
+        self._business_key = body.business_key or ""
         self._variables = variables
 
     async def send_to_one(self) -> list[Json]:
@@ -224,6 +224,6 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
 async def _broadcast(request: Camunda7Request) -> None:
     body = request.read(_SignalBody)
     variables = await request.store(body.variables)
-    signal = gateway.BroadcastSignalRequest(signalName=body.name, variables=variables.decode())
+    signal = Signal(body.name, variables.decode())
     if await selects_tenant(request.cluster, body.tenant_id, without_tenant=body.without_tenant_id):
         await request.call(broadcast_signal, signal)

@@ -41,12 +41,8 @@ route = make_router(Scope.WORK_JOBS)
 class _WorkerBody(Body):
     unfollowed = ()
 
-    # The Python client sends a string when it fetches, and a number when it completes.
-    worker_id: Annotated[str, msgspec.Meta(min_length=1, max_length=MAX_WORKER_NAME_LENGTH)] | int
-
-    @property
-    def worker(self) -> str:
-        return str(self.worker_id)
+    # The Python client sends a number when it completes, which `convert_member` turns into its text.
+    worker_id: Annotated[str, msgspec.Meta(min_length=1, max_length=MAX_WORKER_NAME_LENGTH)]
 
 
 class _Topic(Body):
@@ -108,7 +104,7 @@ class _FailureBody(_CompletionBody):
 
 
 class _ErrorBody(_WorkerBody):
-    error_code: str | int
+    error_code: str
     error_message: str = ""
     variables: Variables = {}
 
@@ -147,11 +143,11 @@ async def _fetch_and_lock(request: Camunda7Request) -> bytes:
     fetches = []
     queries = {}
     for name, topic in by_name.items():
-        fetches.append(_make_fetch(topic, body.worker, limit))
+        fetches.append(_make_fetch(topic, body.worker_id, limit))
         filters = topic.list_filters()
         if filters or body.sorting:
             queries[name] = filters | {"topicName": name, "sorting": order}
-    with request.cluster.presence.waiting(by_name, body.worker):
+    with request.cluster.presence.waiting(by_name, body.worker_id):
         await request.cluster.commands.yield_to_view(by_name)
         tasks = await Poll(request.cluster, fetches, queries, limit).run(body.async_response_timeout)
     return b"[%b]" % b",".join(task.content for task in tasks)
@@ -173,7 +169,7 @@ def _make_fetch(topic: _Topic, worker: str, limit: int) -> Fetch:
 @route("POST", "/external-task/{id}/complete")
 def _complete(request: Camunda7Request) -> Awaitable[bytes]:
     body = request.read(_CompletionBody)
-    make_work = partial(ExternalWork, ExternalAction.COMPLETE, body.worker)
+    make_work = partial(ExternalWork, ExternalAction.COMPLETE, body.worker_id)
     return request.run_with_stored(partial(_report, request, make_work), body.variables, body.local_variables)
 
 
@@ -183,7 +179,7 @@ def _fail(request: Camunda7Request) -> Awaitable[bytes]:
     make_work = partial(
         ExternalWork,
         ExternalAction.FAIL,
-        body.worker,
+        body.worker_id,
         retries=body.retries,
         duration_ms=limit_duration(body.retry_timeout),
         message=body.error_message,
@@ -195,8 +191,9 @@ def _fail(request: Camunda7Request) -> Awaitable[bytes]:
 @route("POST", "/external-task/{id}/bpmnError")
 def _throw_error(request: Camunda7Request) -> Awaitable[bytes]:
     body = request.read(_ErrorBody)
-    code = str(body.error_code)
-    make_work = partial(ExternalWork, ExternalAction.THROW, body.worker, code=code, message=body.error_message)
+    make_work = partial(
+        ExternalWork, ExternalAction.THROW, body.worker_id, code=body.error_code, message=body.error_message
+    )
     return request.run_with_stored(partial(_report, request, make_work), body.variables)
 
 
@@ -207,13 +204,13 @@ def _report(request: Camunda7Request, make_work: Callable[..., ExternalWork], *v
 @route("POST", "/external-task/{id}/lock")
 def _lock(request: Camunda7Request) -> Reply[bytes]:
     body = request.read(_LockBody)
-    return request.cluster.run(request.key, Lock(body.worker, limit_duration(body.lock_duration)))
+    return request.cluster.run(request.key, Lock(body.worker_id, limit_duration(body.lock_duration)))
 
 
 @route("POST", "/external-task/{id}/extendLock")
 def _extend_lock(request: Camunda7Request) -> Reply[bytes]:
     body = request.read(_ExtensionBody)
-    work = ExternalWork(ExternalAction.EXTEND, body.worker, duration_ms=limit_duration(body.new_duration))
+    work = ExternalWork(ExternalAction.EXTEND, body.worker_id, duration_ms=limit_duration(body.new_duration))
     return request.cluster.run(request.key, Report(work))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final, TypeAlias
@@ -20,15 +20,16 @@ from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.calls.events import fire_timer, move_timers
 from flowplane_engine.node.gateway.calls.instances import cancel_instance, change_suspension, resolve_incident
 from flowplane_engine.node.gateway.camunda7.commands import CancelWithoutListeners, Start
+from flowplane_engine.node.gateway.grpc_messages import IncidentResolution, InstanceCancellation
 from flowplane_engine.node.gateway.own_protocol import SuspensionChange, TimerChange, TimerFiring
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope, require_any
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, FIRST_SUSPENSIONS
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
+from flowplane_engine.support.replies import Reply
 
-BusinessKey: TypeAlias = Annotated[str, msgspec.Meta(max_length=1000)] | int
+BusinessKey: TypeAlias = Annotated[str, msgspec.Meta(max_length=1000)]
 
 _SKIPS: Final = ("skipCustomListeners", "skipIoMappings", "skipSubprocesses")
 _COMMANDS_AT_ONCE: Final = 100
@@ -76,7 +77,7 @@ def _start_version(request: Camunda7Request) -> Awaitable[bytes]:
 
 def _start(request: Camunda7Request, process_id: str, process_key: int) -> Awaitable[bytes]:
     body = request.read(_StartBody)
-    start = Start(process_id, process_key, str(body.business_key), body.with_variables_in_return)
+    start = Start(process_id, process_key, body.business_key, body.with_variables_in_return)
     if body.start_instructions or body.skip_custom_listeners or body.skip_io_mappings:
         return _start_by_instructions(request, start, body)
     return request.run_with_stored(partial(request.cluster.run, 0, start), body.variables)
@@ -88,43 +89,53 @@ async def _start_by_instructions(request: Camunda7Request, start: Start, body: _
 
 
 @route("POST", "/process-definition/key/{name}/submit-form", since=FIRST_APPLICATIONS)
-async def _submit_latest(request: Camunda7Request) -> bytes:
-    return await _submit_form(request, request.names[0], 0)
+def _submit_latest(request: Camunda7Request) -> Awaitable[bytes]:
+    return _submit_form(request, request.names[0], 0)
 
 
 @route("POST", "/process-definition/{id}/submit-form", since=FIRST_APPLICATIONS)
-async def _submit_version(request: Camunda7Request) -> bytes:
-    return await _submit_form(request, "", request.key)
+def _submit_version(request: Camunda7Request) -> Awaitable[bytes]:
+    return _submit_form(request, "", request.key)
 
 
-async def _submit_form(request: Camunda7Request, process_id: str, process_key: int) -> bytes:
+def _submit_form(request: Camunda7Request, process_id: str, process_key: int) -> Awaitable[bytes]:
     """As in Camunda 7, a submission follows no start instructions and returns no variables."""
     request.cluster.check_release()
     body = request.read(_StartBody)
-    start = Start(process_id, process_key, str(body.business_key), returns_variables=False, is_from_form=True)
-    return await request.cluster.run(0, start, await request.store(body.variables))
+    start = Start(process_id, process_key, body.business_key, returns_variables=False, is_from_form=True)
+    return request.run_with_stored(partial(request.cluster.run, 0, start), body.variables)
 
 
 # A cancellation never runs output mappings, which is what `skipIoMappings` asks for.
 @route("DELETE", "/process-instance/{id}", parameters=(*_SKIPS, "failIfNotExists"))
-async def _cancel(request: Camunda7Request) -> None:
+def _cancel(request: Camunda7Request) -> Reply[None]:
     request.refuse_flags("skipSubprocesses")
     must_exist = request.read_flag("failIfNotExists", default=True)
-    cancel = partial(request.call, cancel_instance)
+    skips_listeners = request.read_flag("skipCustomListeners")
+    reply: Reply[object]
     try:
-        if request.read_flag("skipCustomListeners"):
+        if skips_listeners:
             request.cluster.check_release()
-            await request.cluster.run(request.key, CancelWithoutListeners())
+            reply = request.cluster.run(request.key, CancelWithoutListeners())
         else:
-            await cancel(gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
+            reply = request.call_for_no_content(cancel_instance, InstanceCancellation(request.key))
+    except Refused as error:
+        reply = Reply(None, error=error)
+    return reply.then(partial(_finish_cancellation, must_exist=must_exist))
+
+
+def _finish_cancellation(read: Callable[[], object], *, must_exist: bool) -> None:
+    try:
+        read()
     except Refused as error:
         if must_exist or error.status is not HTTPStatus.NOT_FOUND:
             raise
 
 
 @route("PUT", "/process-instance/{id}/suspended", since=FIRST_SUSPENSIONS)
-async def _suspend_one(request: Camunda7Request) -> None:
-    await request.call(change_suspension, SuspensionChange(request.key, request.read(_SuspensionBody).suspended))
+def _suspend_one(request: Camunda7Request) -> Reply[None]:
+    change = SuspensionChange(request.key, request.read(_SuspensionBody).suspended)
+    return request.call_for_no_content(change_suspension, change)
 
 
 @route("PUT", "/process-instance/suspended", since=FIRST_SUSPENSIONS, audit_name="start_repair")
@@ -178,12 +189,12 @@ async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> l
 
 
 @route("PUT", "/job/{id}/duedate", since=FIRST_SUSPENSIONS)
-async def _move_timer(request: Camunda7Request) -> None:
+def _move_timer(request: Camunda7Request) -> Reply[None]:
     try:
         due = due_time(read_date(request.read(_DueDateBody).duedate), 0)
     except ValueError as error:
         raise Refused(f"duedate needs {error}.") from None
-    await request.call(move_timers, TimerChange(request.key, TimerMove([request.key], due)))
+    return request.call_for_no_content(move_timers, TimerChange(request.key, TimerMove([request.key], due)))
 
 
 @route("PUT", "/job/{id}/retries")
@@ -194,7 +205,7 @@ async def _retry_job(request: Camunda7Request) -> None:
     if job["retries"]:
         raise Refused(f"The job {request.key} is a timer that has not failed, so it has no retries to set.")
     if retries:
-        await request.call(resolve_incident, gateway.ResolveIncidentRequest(incidentKey=request.key))
+        await request.call(resolve_incident, IncidentResolution(request.key))
 
 
 @route("POST", "/job/{id}/execute")

@@ -1,4 +1,4 @@
-"""Converts a body's members as Camunda 7 does. Only a body that is not valid as it came takes this way."""
+"""Converts a body's members as Camunda 7 does. Only a member that is not valid as it came takes this way."""
 
 from __future__ import annotations
 

@@ -4,23 +4,22 @@ from __future__ import annotations
 
 import codecs
 from dataclasses import dataclass, field
-from functools import cache
 from http import HTTPStatus
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar
 from urllib.parse import quote
 
 import msgspec
-from msgspec.inspect import Type, type_info
 
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
-from flowplane_engine.languages.variable_json import NO_VARIABLES, split
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.camunda7.files import is_file, store_files
 from flowplane_engine.node.camunda7.lenient_values import convert_member
 from flowplane_engine.node.gateway.arguments import read_variables
-from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call, run_camunda7, start_camunda7
-from flowplane_engine.node.gateway.camunda7.commands import Command, SendToAll, Start
-from flowplane_engine.node.rest.request import read_view_response
+from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call, evaluate_camunda7, run_camunda7, start_camunda7
+from flowplane_engine.node.gateway.camunda7.commands import Command, Evaluate, SendToAll, Start
+from flowplane_engine.node.rest.members import decode_members, list_members
+from flowplane_engine.node.rest.request import drop_result, read_view_response
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.node.server.http_head import HttpHead
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_id
@@ -104,8 +103,11 @@ class Cluster(History):
 
     def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> Reply[bytes]:
         """Run a command on the partition of a key. A start goes to any partition."""
-        is_start = isinstance(command, Start) or (isinstance(command, SendToAll) and not command.receivers)
-        carrier = start_camunda7 if is_start else run_camunda7
+        carrier = run_camunda7
+        if isinstance(command, Start) or (isinstance(command, SendToAll) and not command.receivers):
+            carrier = start_camunda7
+        elif isinstance(command, Evaluate):
+            carrier = evaluate_camunda7
         return self.commands.run(carrier, Camunda7Call(key, command, variables)).convert(_read_content)
 
 
@@ -167,6 +169,10 @@ class Camunda7Request:
         """Begin a command, and return its reply."""
         return self.cluster.commands.run(command, message)
 
+    def call_for_no_content(self, command: GatewayCommand[_Message, Any], message: _Message) -> Reply[None]:
+        """Begin a command whose success is all that the client learns."""
+        return self.cluster.commands.run(command, message).convert(drop_result)
+
 
 def make_router(*scopes: Scope) -> Router[Camunda7Request]:
     """Return a router for routes that the node serves, to a token with one of these scopes."""
@@ -183,32 +189,11 @@ def to_stored(variables: Variables) -> bytes:
 def read_object(content: bytes, kind: type[_Body]) -> _Body:
     """Return a JSON object as this kind. A member that is null counts as missing. Raises `Refused`."""
     try:
-        # Raw values are not checked for their encoding, so the bytes are decoded first.
-        return msgspec.json.decode(content.decode(), type=kind, strict=False)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
-        return _read_without_unset(content, kind)
-
-
-def _read_without_unset(content: bytes, kind: type[_Body]) -> _Body:
-    known = _list_members(kind)
-    members = {}
-    try:
+        # Raw values are not checked for their encoding, so the bytes become a text first.
         text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
         if text in ("", "null"):
             text = "{}"
-        for name, value in split(text).items():
-            written = bytes(value)
-            if name in known:
-                written = convert_member(written, known[name])
-            elif kind.unfollowed is not None and name not in kind.unfollowed:
-                continue
-            if written == b"null":
-                continue
-            if name in known:
-                members[name] = msgspec.Raw(written)
-            elif b"".join(written.split()) not in _UNSET_VALUES:
-                raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(known)}.")
-        return msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
+        return decode_members(text, kind, _check_unknown, convert_member)
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         advice = ""
         # This is how msgspec names a value in a dictionary.
@@ -217,6 +202,7 @@ def _read_without_unset(content: bytes, kind: type[_Body]) -> _Body:
         raise Refused(f"The body is not valid: {error}.{advice}") from None
 
 
-@cache
-def _list_members(kind: type[Body]) -> dict[str, Type]:
-    return {field.encode_name: type_info(field.type) for field in msgspec.structs.fields(kind)}
+def _check_unknown(kind: type[Body], name: str, value: bytes) -> None:
+    is_ignored = kind.unfollowed is not None and name not in kind.unfollowed
+    if not is_ignored and b"".join(value.split()) not in _UNSET_VALUES:
+        raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(list_members(kind))}.")

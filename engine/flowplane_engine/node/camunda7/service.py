@@ -32,7 +32,7 @@ from flowplane_engine.node.camunda7.unsupported import UnsupportedCalls
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.attachments import TRANSFERS_AT_ONCE
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.rest.service import check_access, read_parameters
+from flowplane_engine.node.rest.service import check_access, describe_outcome, read_parameters
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
@@ -44,7 +44,7 @@ from flowplane_engine.protocol.routes.table import Match, RouteTable
 from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable
 
     from flowplane_engine.node.gateway.methods import Authorize
     from flowplane_engine.node.server.http import Responder
@@ -67,7 +67,6 @@ _ROUTERS: Final = (
 _OPERATIONS: Final = frozenset({"key", "registered", "report", "statistics", "topic-names"})
 # Some clients send an empty JSON object with a download.
 _MAX_UNUSED_BODY_BYTES: Final = 1024
-_NO_CONTENT: Final = HttpResponse(HTTPStatus.NO_CONTENT)
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Camunda 7 routes" lists the operations that it has, and those it lacks.'
 
 
@@ -100,7 +99,7 @@ def find_route(method: str, path: str) -> Match[Route[Camunda7Request]]:
 
 
 class Camunda7Service:
-    """Serves the routes. A handler returns a response, or JSON as bytes or as a value, or nothing for no content."""
+    """Serves the routes. A handler gives what `describe_outcome` takes."""
 
     def __init__(self, cluster: Cluster, authorize: Authorize | None) -> None:
         """`authorize` checks the authorization header; None allows all."""
@@ -157,7 +156,7 @@ class Camunda7Service:
             pending = Reply(None, error=error)
         # Only a handler that waits can have stored files.
         reply = pending if isinstance(pending, Reply) else Reply(_discard_refused_files(pending, route, request))
-        return reply.then(partial(_describe_outcome, route.name, head.target))
+        return reply.then(partial(describe_outcome, route.name, head.target))
 
 
 async def _discard_refused_files(
@@ -170,13 +169,6 @@ async def _discard_refused_files(
         if request.uploads and refusal.status < HTTPStatus.INTERNAL_SERVER_ERROR and not refusal.is_partly_done:
             await discard_files(request.cluster.commands, request.uploads)
         return describe_refusal(refusal, request.head.target)
-
-
-def _describe_outcome(route_name: str, target: str, read: Callable[[], object]) -> HttpResponse:
-    try:
-        return _describe_result(read())
-    except Exception as error:  # noqa: BLE001 - the client always gets a response
-        return describe_refusal(describe_error(error, route_name), target)
 
 
 async def _handle_former_id(route: Route[Camunda7Request], request: Camunda7Request) -> object:
@@ -195,16 +187,6 @@ async def _handle_former_id(route: Route[Camunda7Request], request: Camunda7Requ
         refusal = describe_error(error, route.name)
         refusal.detail = refusal.detail.replace(str(key), former_id)
         raise refusal from None
-
-
-def _describe_result(result: object) -> HttpResponse:
-    if result is None or result == b"":
-        return _NO_CONTENT
-    if isinstance(result, HttpResponse):
-        return result
-    if isinstance(result, bytes):
-        return HttpResponse(HTTPStatus.OK, result)
-    return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
 
 
 def _read_query(head: HttpHead) -> str:

@@ -20,7 +20,10 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from flowplane_engine.protocol.types import Json
+    from flowplane_engine.support.replies import Reply
 
 _READERS: Final = (Scope.READ_INSTANCES, Scope.WORK_USER_TASKS)
 
@@ -30,7 +33,7 @@ route = make_router(Scope.WORK_USER_TASKS)
 class _UserBody(Body):
     unfollowed = ()
 
-    user_id: str | int = ""
+    user_id: str = ""
 
 
 class _CompletionBody(Body):
@@ -42,7 +45,7 @@ class _CompletionBody(Body):
 
 @route("POST", "/task/{id}/claim")
 async def _claim(request: Camunda7Request) -> None:
-    user = str(request.read(_UserBody).user_id)
+    user = request.read(_UserBody).user_id
     change = partial(request.call, change_user_task)
     try:
         await change(UserTaskChange(request.key, {"assignee": user}, only_if_unassigned=bool(user)))
@@ -57,37 +60,41 @@ async def _claim(request: Camunda7Request) -> None:
 
 
 @route("POST", "/task/{id}/unclaim")
-async def _unclaim(request: Camunda7Request) -> None:
-    await request.call(change_user_task, UserTaskChange(request.key, {"assignee": ""}))
+def _unclaim(request: Camunda7Request) -> Reply[None]:
+    return request.call_for_no_content(change_user_task, UserTaskChange(request.key, {"assignee": ""}))
 
 
 @route("POST", "/task/{id}/assignee")
-async def _assign(request: Camunda7Request) -> None:
-    user = str(request.read(_UserBody).user_id)
-    await request.call(change_user_task, UserTaskChange(request.key, {"assignee": user}))
+def _assign(request: Camunda7Request) -> Reply[None]:
+    user = request.read(_UserBody).user_id
+    return request.call_for_no_content(change_user_task, UserTaskChange(request.key, {"assignee": user}))
 
 
 @route("POST", "/task/{id}/complete")
-async def _complete(request: Camunda7Request, *, is_from_form: bool = False) -> bytes:
+def _complete(request: Camunda7Request, *, is_from_form: bool = False) -> Awaitable[bytes]:
     body = request.read(_CompletionBody)
     completion = CompleteTask(body.with_variables_in_return, is_from_form)
-    return await request.cluster.run(request.key, completion, await request.store(body.variables))
+    return request.run_with_stored(partial(request.cluster.run, request.key, completion), body.variables)
 
 
 @route("POST", "/task/{id}/submit-form")
-async def _submit_form(request: Camunda7Request) -> bytes:
-    return await _complete(request, is_from_form=True)
+def _submit_form(request: Camunda7Request) -> Awaitable[bytes]:
+    return _complete(request, is_from_form=True)
 
 
 @route("GET", "/task/{id}/identity-links", scopes=_READERS, parameters=("type",), since=FIRST_APPLICATIONS)
-async def _list_identity_links(request: Camunda7Request) -> bytes:
-    found: Found = await request.call(get_user_task, Lookup(request.key))
+def _list_identity_links(request: Camunda7Request) -> Reply[bytes]:
+    describe = partial(_describe_identity_links, request.parameters.get("type"))
+    return request.call(get_user_task, Lookup(request.key)).convert(describe)
+
+
+def _describe_identity_links(wanted_type: str | None, found: Found) -> bytes:
     task = msgspec.json.decode(found.content)
     links = [{"userId": user, "groupId": None, "type": "candidate"} for user in task["candidateUsers"]]
     links += [{"userId": None, "groupId": group, "type": "candidate"} for group in task["candidateGroups"]]
     if task["assignee"]:
         links.append({"userId": task["assignee"], "groupId": None, "type": "assignee"})
-    return msgspec.json.encode([link for link in links if request.parameters.get("type") in (None, link["type"])])
+    return msgspec.json.encode([link for link in links if wanted_type in (None, link["type"])])
 
 
 @route("GET", "/task/{id}/form", scopes=_READERS)
@@ -109,8 +116,8 @@ async def _get_deployed_form(request: Camunda7Request) -> bytes | HttpResponse:
 
 
 @route("GET", "/task/{id}/form-variables", scopes=_READERS, parameters=("variableNames", "deserializeValues"))
-async def _get_form_variables(request: Camunda7Request) -> bytes:
+def _get_form_variables(request: Camunda7Request) -> Reply[bytes]:
     names = tuple(filter(None, request.parameters.get("variableNames", "").split(",")))
     deserializes = request.read_flag("deserializeValues", default=True)
     command = ReadVariables(of_task=True, is_local=False, deserializes=deserializes, names=names, of_form=True)
-    return await request.cluster.run(request.key, command)
+    return request.cluster.run(request.key, command)

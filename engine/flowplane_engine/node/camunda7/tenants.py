@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
@@ -26,18 +25,22 @@ _BY_KEY: Final = "/key/{name}"
 
 async def selects_tenant(cluster: Cluster, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
     """Return whether a request that names these tenants, or asks for no tenant, means this cluster."""
-    wanted: Collection[str | None]
-    if isinstance(ids, str):
-        wanted = (ids,)
-    elif ids:
-        wanted = ids
-    elif without_tenant:
-        wanted = (None,)
-    else:
+    if _selects_known_tenant(cluster, ids, without_tenant=without_tenant):
         return True
-    # This node's replica may lack the first deployment, so only a match is believed at once.
-    known = cluster.node.first_replica.state.controls.tenant_id
-    return (known or None) in wanted or (await _read_tenant(cluster) or None) in wanted
+    return _selects(await _read_tenant(cluster), ids, without_tenant=without_tenant)
+
+
+def _selects_known_tenant(cluster: Cluster, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
+    """Like `selects_tenant`, without a wait. This node may lack the first deployment, so only True is certain."""
+    return _selects(cluster.node.first_replica.state.controls.tenant_id, ids, without_tenant=without_tenant)
+
+
+def _selects(tenant_id: str, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
+    if isinstance(ids, str):
+        ids = (ids,)
+    if ids:
+        return bool(tenant_id) and tenant_id in ids
+    return not (without_tenant and tenant_id)
 
 
 async def _read_tenant(cluster: Cluster) -> str:
@@ -58,21 +61,20 @@ def list_tenant_routes(route: Route[Camunda7Request]) -> list[Route[Camunda7Requ
 
 
 def _serve_by_key(route: Route[Camunda7Request], request: Camunda7Request) -> Awaitable[Any]:
-    names_no_tenant = len(request.names) == 1
-    if names_no_tenant and not request.cluster.node.first_replica.state.controls.tenant_id:
+    key, *given = request.names
+    request.names = (key,)
+    if _selects_known_tenant(request.cluster, given, without_tenant=True):
         pending: Awaitable[Any] = route.handler(request)
         return pending
-    return _serve_for_tenant(route, request)
+    return _serve_for_tenant(route, request, given)
 
 
-async def _serve_for_tenant(route: Route[Camunda7Request], request: Camunda7Request) -> Any:
-    key, *given = request.names
+async def _serve_for_tenant(route: Route[Camunda7Request], request: Camunda7Request, given: list[str]) -> Any:
+    (key,) = request.names
     if not await selects_tenant(request.cluster, given, without_tenant=True):
         asked = f"the tenant-id {given[0][:100]!r}" if given else "no tenant-id"
         present = await _read_tenant(request.cluster)
         own = f"the tenant-id {present!r}" if present else "none"
         detail = f"No definition has the key {key[:100]!r} and {asked}. This cluster's definitions have {own}."
         raise Refused(detail, HTTPStatus.NOT_FOUND, "RestException")
-    if given:
-        request = replace(request, names=(key,))
     return await route.handler(request)

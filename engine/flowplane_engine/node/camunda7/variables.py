@@ -24,6 +24,7 @@ from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 from flowplane_engine.protocol.routes.table import KEY_PATTERN
 from flowplane_engine.protocol.spreading import VARIABLE_PATH
 from flowplane_engine.support.form_data import read_parts
+from flowplane_engine.support.replies import Reply
 
 _NULL: Final = msgspec.Raw(b"null")
 _TRANSFER: Final[dict[str, Any]] = {"since": FIRST_APPLICATIONS, "is_transfer": True}
@@ -48,31 +49,37 @@ class _ValueBody(Body):
     value_info: dict[str, Any] = {}
 
 
-async def _get_all(request: Camunda7Request, *, of_task: bool, is_local: bool) -> bytes:
+def _get_all(request: Camunda7Request, *, of_task: bool, is_local: bool) -> Reply[bytes]:
     deserializes = request.read_flag("deserializeValues", default=True)
-    return await request.cluster.run(request.key, ReadVariables(of_task, is_local, deserializes))
+    return request.cluster.run(request.key, ReadVariables(of_task, is_local, deserializes))
 
 
-async def _get_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -> bytes:
+def _get_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -> Reply[bytes]:
     name = request.names[1]
     deserializes = request.read_flag("deserializeValue", default=True)
-    found = split(await request.cluster.run(request.key, ReadVariables(of_task, is_local, deserializes, (name,))))
+    command = ReadVariables(of_task, is_local, deserializes, (name,))
+    return request.cluster.run(request.key, command).convert(partial(_pick_variable, name))
+
+
+def _pick_variable(name: str, variables: bytes) -> bytes:
+    found = split(variables)
     if name not in found:
         raise Refused(f"There is no variable {name[:100]!r} here.", HTTPStatus.NOT_FOUND)
     return bytes(found[name])
 
 
-async def _set_several(request: Camunda7Request, *, of_task: bool, is_local: bool) -> None:
+def _set_several(request: Camunda7Request, *, of_task: bool, is_local: bool) -> Awaitable[bytes]:
     body = request.read(_ChangesBody)
     if body.deletions:
         raise Refused("This engine cannot delete a variable. Set it to null instead. Nothing was changed.")
-    await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store(body.modifications))
+    write = partial(request.cluster.run, request.key, WriteVariables(of_task, is_local))
+    return request.run_with_stored(write, body.modifications)
 
 
-async def _set_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -> None:
+def _set_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -> Awaitable[bytes]:
     body = request.read(_ValueBody)
-    variables = {request.names[1]: TypedValue(body.value, body.type, body.value_info)}
-    await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store(variables))
+    write = partial(request.cluster.run, request.key, WriteVariables(of_task, is_local))
+    return request.run_with_stored(write, {request.names[1]: TypedValue(body.value, body.type, body.value_info)})
 
 
 async def _download(request: Camunda7Request, *, of_task: bool, is_local: bool) -> HttpResponse:
@@ -81,10 +88,8 @@ async def _download(request: Camunda7Request, *, of_task: bool, is_local: bool) 
     name = request.names[1]
     command = ReadVariables(of_task, is_local and of_task, deserializes=False, names=(name,), is_raw=True)
     command.needs_lock = not of_task and request.scopes is not None and Scope.READ_INSTANCES not in request.scopes
-    found = split(await request.cluster.run(request.key, command))
-    if name not in found:
-        raise Refused(f"There is no variable {name[:100]!r} here.", HTTPStatus.NOT_FOUND)
-    return await download_variable(request.cluster.commands, name, bytes(found[name]))
+    variable = _pick_variable(name, await request.cluster.run(request.key, command))
+    return await download_variable(request.cluster.commands, name, variable)
 
 
 @route("GET", "/variable-instance/{id}/data", scopes=(Scope.READ_INSTANCES,), **_TRANSFER)
@@ -108,10 +113,12 @@ async def _upload(request: Camunda7Request, *, of_task: bool, is_local: bool) ->
     await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store({name: file}))
 
 
-async def _after_upgrade(handle: Callable[[Camunda7Request], Awaitable[object]], request: Camunda7Request) -> object:
+def _after_upgrade(
+    handle: Callable[[Camunda7Request], Awaitable[object]], request: Camunda7Request
+) -> Awaitable[object]:
     """A leader of release 1.8.0 knows no executions, and would say that this one has ended."""
     request.cluster.check_release()
-    return await handle(request)
+    return handle(request)
 
 
 def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:

@@ -2,7 +2,7 @@
 
     @command("ReleaseTimer", Lookup, Done, home=ByKey())
     def release_timer(partition: Partition, request: Lookup) -> Done:
-        partition.begin(partition.engine.release_timer, request.key)
+        partition.begin(partition.engine.release_timer, request.key, is_finishing=True)
         return Done()
 
 The handler runs on the partition's leader, with no other command in between. It never waits: `Partition.run` holds its
@@ -53,8 +53,7 @@ class Command(Generic[Request, Response]):
 
     Attributes:
         name: the method of gRPC, if there is one. Nodes of neighbouring releases exchange it, so it never changes.
-        waits: the handler is a coroutine function.
-        is_at_once: for a waiting command that carries others, whether this request's handler runs at once instead.
+        waits: returns whether the handler gives a coroutine for a request. None if it never does.
         scope: what a token needs to call it by gRPC. Without a scope, only a token without scopes may.
         kind: tells requests of unlike cost apart, which take turns when the node is busy. One kind keeps its order.
         takes_turn: false for a waiting handler that does no work itself.
@@ -69,9 +68,8 @@ class Command(Generic[Request, Response]):
     request_type: type[Request]
     response_type: type[Response]
     handler: Callable[[Partition, Request], Any]
-    waits: bool
     home: Home
-    is_at_once: Callable[[Request], bool] | None = None
+    waits: Callable[[Request], bool] | None = None
     scope: Scope | None = None
     kind: Callable[[Partition, Request], Hashable] | None = None
     takes_turn: bool = True
@@ -83,7 +81,6 @@ class Command(Generic[Request, Response]):
 
 
 class _Options(TypedDict, total=False):
-    is_at_once: Callable[[Any], bool]
     scope: Scope
     kind: Callable[[Partition, Any], Hashable]
     takes_turn: bool
@@ -104,18 +101,28 @@ def command(
     """Declare a command whose handler runs at once. If it returns a reply, that reply must wait for the disk."""
 
     def declare(handler: Callable[[Partition, Request], Response | Reply[Response]]) -> Command[Request, Response]:
-        return _add(Command(name, request_type, response_type, handler, waits=False, home=home, **options))
+        return _add(Command(name, request_type, response_type, handler, home, **options))
 
     return declare
 
 
+def _always_waits(_request: object) -> bool:
+    return True
+
+
 def waiting_command(
-    name: str, request_type: type[Request], response_type: type[Response], *, home: Home, **options: Unpack[_Options]
+    name: str,
+    request_type: type[Request],
+    response_type: type[Response],
+    *,
+    home: Home,
+    waits: Callable[[Request], bool] = _always_waits,
+    **options: Unpack[_Options],
 ) -> Callable[[Callable[[Partition, Request], Awaitable[Response]]], Command[Request, Response]]:
-    """Declare a command whose handler is a coroutine function."""
+    """Declare a command whose handler is a coroutine function. One that carries others says which of them `waits`."""
 
     def declare(handler: Callable[[Partition, Request], Awaitable[Response]]) -> Command[Request, Response]:
-        return _add(Command(name, request_type, response_type, handler, waits=True, home=home, **options))
+        return _add(Command(name, request_type, response_type, handler, home, waits, **options))
 
     return declare
 

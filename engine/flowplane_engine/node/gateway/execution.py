@@ -21,7 +21,7 @@ def run_on(partition: Partition, command: Command[Request, Response], request: R
 
 def try_at_once(partition: Partition, command: Command[Request, Response], request: Request) -> Reply[Response] | None:
     """Run a command, unless its handler waits or the node has no time for it now."""
-    if command.waits and not _is_at_once(command, request):
+    if command.waits is not None and command.waits(request):
         return None
     if not partition.time_sharing.try_admit(_classify(partition, command, request)):
         return None
@@ -32,13 +32,9 @@ async def run_in_turn(partition: Partition, command: Command[Request, Response],
     """The turn comes before the handler reads the state, so that its checks hold for its writes."""
     if command.takes_turn:
         await partition.take_turn(_classify(partition, command, request), request)
-    if command.waits and not _is_at_once(command, request):
+    if command.waits is not None and command.waits(request):
         return cast("Response", await command.handler(partition, request))
     return cast("Response", await partition.run(partial(command.handler, partition, request)))
-
-
-def _is_at_once(command: Command[Request, Response], request: Request) -> bool:
-    return command.is_at_once is not None and command.is_at_once(request)
 
 
 def _classify(partition: Partition, command: Command[Request, Response], request: Request) -> Hashable:

@@ -8,13 +8,14 @@ every repeat gets there. A start skips the earlier homes once their keys from be
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION, list_added_homes, partition_of_message
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
+from flowplane_engine.node.gateway.grpc_messages import MessagePublication
 from flowplane_engine.node.gateway.own_protocol import MessageCorrelation
 
 if TYPE_CHECKING:
@@ -44,21 +45,17 @@ class Homes:
             return added[-1]
         return partition_of_message(idempotency_key, self._first_count)
 
-    def find_for_message(self, request: Any, state: State) -> int | None:
+    def find_for_message(self, request: MessagePublication | MessageCorrelation, state: State) -> int | None:
         """Return a message's partition, or None if any will do, because the message can only start instances."""
-        if isinstance(request, MessageCorrelation):
-            correlation_key, message_id = request.correlation_key, ""
-        else:
-            correlation_key, message_id = request.correlationKey, request.messageId
         if (
-            correlation_key
-            or message_id
+            request.correlation_key
+            or (isinstance(request, MessagePublication) and request.message_id)
             or not state.message_starts.get(request.name)
             or state.processes.may_wait_for(request.name, besides=())
             # A leader of an earlier release would not check this against its own, newer definitions.
             or self._node.find_common_format() < OUTAGES_FORMAT
         ):
-            return partition_of_message(correlation_key, self._first_count)
+            return partition_of_message(request.correlation_key, self._first_count)
         return None
 
     def prepare_for_key(self, partition_id: int) -> None:

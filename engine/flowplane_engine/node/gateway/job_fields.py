@@ -1,4 +1,4 @@
-"""Converts a job's kind, user task and result to and from the protocol's messages."""
+"""Describes a job's kind and user task to a worker, and reads the worker's result."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import re
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
-from google.protobuf.message import DecodeError
 
-from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult
+from flowplane_engine.core.flow.job_results import JobResult
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute, write_attributes
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.node.gateway.arguments import read_variables
+from flowplane_engine.node.gateway.grpc_messages import ReportedResult
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.refusals import Refused
 
@@ -26,7 +26,6 @@ _EVENTS: Final = ("ASSIGNING", "CANCELING", "COMPLETING", "CREATING", "END", "ST
 # Every other job must carry this value, because a client reads a missing one as ASSIGNING.
 NO_EVENT: Final = _EVENTS.index("UNSPECIFIED")
 _PLAIN: Final = {"kind": "BPMN_ELEMENT", "listenerEventType": "UNSPECIFIED", "userTask": None}
-_CORRECTED_LISTS: Final = ("candidateUsers", "candidateGroups")
 
 
 def add_kind(activated: gateway.ActivatedJob, job: Job) -> None:
@@ -72,39 +71,18 @@ def _read_user_task(headers_json: bytes | str) -> dict[str, Any]:
     }
 
 
-def read_result(request: gateway.CompleteJobRequest) -> JobResult:
-    """Return a completion's result. Its `type` is ignored, because the job's kind decides which fields apply."""
-    if not request.result:
-        return NO_RESULT
+def read_result(reported: ReportedResult) -> JobResult:
+    """Return a worker's result for the core."""
     try:
-        result = gateway.JobResult.FromString(b"".join(request.result))
-        return JobResult(
-            is_denied=result.denied,
-            denied_reason=result.deniedReason,
-            corrections=_read_corrections(result.corrections),
-            elements=[(element.elementId, read_variables(element.variables)) for element in result.activateElements],
-            is_fulfilled=result.isCompletionConditionFulfilled,
-            cancels_remaining=result.isCancelRemainingInstances,
-            problem=result.problem[:1000],
-        )
-    except (DecodeError, UnicodeError):
-        return JobResult(problem="The job's result is not a valid JobResult.")
+        elements = [(element_id, read_variables(variables)) for element_id, variables in reported.elements]
     except Refused as error:
         return JobResult(problem=error.detail)
-
-
-def _read_corrections(corrections: gateway.JobResultCorrections) -> dict[str, str]:
-    values = {field.name: value for field, value in corrections.ListFields()}
-    for name in _CORRECTED_LISTS:
-        if name in values:
-            values[name] = list(values[name].values)
-    return write_attributes(values)
-
-
-def write_corrections(corrections: Mapping[str, Any]) -> gateway.JobResultCorrections:
-    """Return the message for the corrections in a REST body. None leaves an attribute as it is."""
-    fields = dict(corrections)
-    for name in _CORRECTED_LISTS:
-        if fields.get(name) is not None:
-            fields[name] = gateway.StringList(values=fields[name])
-    return gateway.JobResultCorrections(**fields)
+    return JobResult(
+        is_denied=reported.is_denied,
+        denied_reason=reported.denied_reason,
+        corrections=write_attributes(reported.corrections),
+        elements=elements,
+        is_fulfilled=reported.is_fulfilled,
+        cancels_remaining=reported.cancels_remaining,
+        problem=reported.problem[:1000],
+    )

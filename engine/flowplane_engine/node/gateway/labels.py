@@ -24,11 +24,11 @@ _Message = TypeVar("_Message", bound=_Labelled)
 
 
 def read_labels(message: _Labelled) -> tuple[tuple[str, ...], str]:
-    """Return a message's tags, each once, and its business id or "". Raises `Refused`."""
+    """Return a message's tags, and its business id or "". Raises `Refused`."""
     tags: tuple[str, ...] = ()
     try:
         if message.tags:
-            tags = tuple(dict.fromkeys([tag.decode() for tag in message.tags]))
+            tags = tuple([tag.decode() for tag in message.tags])
         return tags, message.businessId.decode()
     except UnicodeError:
         raise invalid_argument("A tag or the businessId is not valid UTF-8.") from None
@@ -60,7 +60,7 @@ def read_ends(creation: gateway.CreateProcessInstanceRequest) -> tuple[str, ...]
         except (DecodeError, ValueError):
             raise invalid_argument("Each of the runtimeInstructions must terminate, with an afterElementId.") from None
         ends.append(element_id)
-    return tuple(dict.fromkeys(ends))
+    return tuple(ends)
 
 
 def add_ends(creation: gateway.CreateProcessInstanceRequest, element_ids: Iterable[str]) -> None:

@@ -47,15 +47,17 @@ def methods(commands: Commands, topology: Topology, authorize: Authorize | None 
     declared = load_commands()
     by_path = {}
     for method in GATEWAY_SERVICE.methods:
+        request_type = getattr(gateway, method.input_type.name)
         if method.name in others:
             handler, scope = others[method.name]
         elif method.name in declared:
             handler = partial(commands.run, declared[method.name])
             scope = declared[method.name].scope
+            request_type = declared[method.name].request_type
         else:
             handler = _refuse(method.name)
             scope = None
-        by_path[path_of(method)] = _build_method(method, handler, scope, authorize)
+        by_path[path_of(method)] = _build_method(method, request_type, handler, scope, authorize)
     check = path_of(HEALTH_SERVICE.methods_by_name["Check"])
     watch = path_of(HEALTH_SERVICE.methods_by_name["Watch"])
     # Probes have no token.
@@ -65,7 +67,11 @@ def methods(commands: Commands, topology: Topology, authorize: Authorize | None 
 
 
 def _build_method(
-    method: MethodDescriptor, handler: Callable[[Any], Any], scope: Scope | None, authorize: Authorize | None
+    method: MethodDescriptor,
+    request_type: type[Any],
+    handler: Callable[[Any], Any],
+    scope: Scope | None,
+    authorize: Authorize | None,
 ) -> Method:
     authorize_header = None
     authorize_request = None
@@ -77,7 +83,7 @@ def _build_method(
     if method.name.startswith("Deploy"):
         take_metadata = take_warning_metadata
     return Method(
-        request_type=getattr(gateway, method.input_type.name),
+        request_type=request_type,
         handler=handler,
         is_streaming=method.server_streaming,
         authorize=authorize_header,

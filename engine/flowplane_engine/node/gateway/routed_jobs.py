@@ -14,6 +14,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.calls.activation import poll_jobs
 from flowplane_engine.node.gateway.calls.jobs import update_job_timeout
+from flowplane_engine.node.gateway.grpc_messages import JobTimeoutUpdate
 from flowplane_engine.node.gateway.job_requests import PUSHED_JOBS, check_worker, read_request, read_wait_ms
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions.job_streams import stream_jobs
@@ -131,6 +132,6 @@ class RoutedJobs:
     async def _expire(self, job: gateway.ActivatedJob) -> None:
         """End an activation now, unless its deadline is so near that a late call might end the next activation."""
         if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
-            request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
+            request = JobTimeoutUpdate(job.key, timeout_ms=1)
             with suppress(Refused, Unavailable, NotLeader):
                 await self._leaders.call_once(partition_of_key(job.key), update_job_timeout, request)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -15,8 +15,9 @@ def classify_start(process_id: str, process_key: int, variables: str | bytes) ->
     return hash(process_id), process_key, len(variables).bit_length() // 2
 
 
-def classify_job(partition: Partition, key: int) -> Hashable:
-    """Tell jobs apart by their element. This loads no job from the disk."""
+def classify_job(partition: Partition, request: Any) -> Hashable:
+    """Tell jobs apart by their element. The request has the job's `key`. This loads no job from the disk."""
+    key: int = request.key
     waits = partition.engine.state.waits
     if key in waits:
         return id(waits[key].owner.element)

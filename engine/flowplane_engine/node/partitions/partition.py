@@ -31,7 +31,6 @@ from flowplane_engine.node.errors import CommandFailed, KeyPassedOn, NotLeader, 
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.costs import Costs
 from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid, detach_item
-from flowplane_engine.node.partitions.finishing_commands import FINISHING_COMMANDS
 from flowplane_engine.node.partitions.group_commit import GroupCommit
 from flowplane_engine.node.partitions.instance_ends import InstanceEnds
 from flowplane_engine.node.partitions.jobs import JobActivation, JobDispatcher
@@ -243,7 +242,7 @@ class Partition:
         return Reply(_wait_in_turn(written, partial(self.wait_for_delivery, sent)), result)
 
     def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> Reply[T]:
-        """Run one command of `engine` now, as `run` does."""
+        """Run one command of `engine` now, as `run` does. The arguments are those of `begin`."""
         return self.run(partial(self.begin, command, *args, **kwargs))
 
     async def _repeat(self, work: Callable[[], T | Reply[T]], rejection: CommandTooEarly) -> T:
@@ -261,13 +260,17 @@ class Partition:
         await self.wait_for_disk()
         raise rejection
 
-    def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
-        """Run a command, unless a limit refuses it. The caller must not tell its result before that is on disk."""
+    def begin(self, command: Callable[..., T], *args: Any, is_finishing: bool = False, **kwargs: Any) -> T:
+        """Run a command, unless a limit refuses it. The caller must not tell its result before that is on disk.
+
+        While disk or memory are short, only a command that `is_finishing` runs. Such a command stores nothing, or helps
+        running instances to end, or is refused by the engine itself unless an instance waits for it.
+        """
         size = 0
         for value in (*args, *kwargs.values()) if kwargs else args:
             if type(value) is bytes:
                 size += len(value)
-        self._admit(command, size)
+        self._admit(command, size, is_finishing=is_finishing)
         result = self.execute(command, *args, **kwargs)
         self._open_bytes += size
         self._group.note_command()
@@ -478,7 +481,7 @@ class Partition:
                 self._wake.set()
         self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.freeze.sealed_for)
 
-    def _admit(self, command: Callable[..., Any], size: int) -> None:
+    def _admit(self, command: Callable[..., Any], size: int, *, is_finishing: bool) -> None:
         """Refuse a command if the open batch is full, or if disk space or memory is short."""
         self.check_leading()
         if getattr(command, "__self__", self.engine) is not self.engine:
@@ -493,7 +496,7 @@ class Partition:
         if is_full:
             self.counts.refusals += 1
             raise Overloaded
-        self.check_capacity(is_growing=command.__name__ not in FINISHING_COMMANDS)
+        self.check_capacity(is_growing=not is_finishing)
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""

@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import codecs
-from collections.abc import Callable
-from contextlib import suppress
-from functools import cache
-from typing import Annotated, Any, Final, TypeAlias, TypeVar
+from typing import Annotated, Final, TypeAlias, TypeVar
 
 import msgspec
 
-from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.gateway.arguments import check_tenant, invalid_argument, read_variables
+from flowplane_engine.node.rest.members import decode_members, list_members
 
 # Keys are sent as strings, and numbers work too.
 Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 Int32: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**31), le=2**31 - 1)]
 EMPTY: Final = msgspec.Raw(b"{}")
-_NULL: Final = msgspec.Raw(b"null")
 # Clients expect a key for an evaluation of conditions, which this engine does not store.
 NO_KEY: Final = "0"
 
@@ -46,7 +42,7 @@ class BodyWithVariables(Body, kw_only=True):
 
     @property
     def text(self) -> str:
-        """The variables for a gRPC call, which checks them."""
+        """The variables for a command that gRPC has too, which checks them."""
         return bytes(self.variables).decode()
 
     @property
@@ -60,55 +56,12 @@ def to_stored_variables(variables: msgspec.Raw) -> bytes:
     return read_variables(bytes(variables).decode())
 
 
-@cache
-def _list_members(kind: type[Body]) -> tuple[str, ...]:
-    return tuple(field.encode_name for field in msgspec.structs.fields(kind))
-
-
 def read_body(content: bytes, kind: type[_Body]) -> _Body:
     """Return a body of this kind; no content is an empty object. Raises `Refused`."""
-    body = _read_exact_body(content, kind) or _read_any_body(content, kind)
-    check_tenant(body.tenant_id)
-    return body
-
-
-def _read_exact_body(content: bytes, kind: type[_Body]) -> _Body | None:
-    """Decode a body in one pass. Return None if it has a member that this must leave out, or any fault."""
-    decode, nullable = _prepare_decoding(kind)
     try:
-        if not content.isascii():
-            # Raw values are not checked for their encoding.
-            content.decode()
-        body: _Body = decode(content)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
-        return None
-    for name in nullable:
-        value = getattr(body, name)
-        if value is None or value == _NULL:
-            return None
-    return body
-
-
-@cache
-def _prepare_decoding(kind: type[Body]) -> tuple[Callable[[bytes], Any], tuple[str, ...]]:
-    """Return a decoder, and the members in which it would take a null that stands for their default."""
-    names = []
-    for field in msgspec.structs.fields(kind):
-        with suppress(msgspec.ValidationError):
-            if msgspec.json.decode(b"null", type=field.type, strict=False) is not field.default:
-                names.append(field.name)
-    return msgspec.json.Decoder(kind, strict=False).decode, tuple(names)
-
-
-def _read_any_body(content: bytes, kind: type[_Body]) -> _Body:
-    known = _list_members(kind)
-    try:
+        # Raw values are not checked for their encoding, so the bytes become a text first.
         text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
-        members = {name: value for name, value in split(text or "{}").items() if bytes(value) != b"null"}
-        for name in [name for name in members if name not in known]:
-            if bytes(members.pop(name)) not in _UNSET_VALUES or name in _V1_FLAGS:
-                raise invalid_argument(f"This engine knows no member {name[:100]!r} here, only: {', '.join(known)}.")
-        return msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
+        body = decode_members(text or "{}", kind, _check_unknown)
     except UnicodeError:
         raise invalid_argument("The body is not in UTF-8.") from None
     except RecursionError:
@@ -119,3 +72,12 @@ def _read_any_body(content: bytes, kind: type[_Body]) -> _Body:
         # The decoder also calls the input truncated if a program has cut an emoji in half.
         reason = str(error).replace("Input data was truncated", "it ends too early, or half of a character is missing")
         raise invalid_argument(f"The body is not valid JSON: {reason.removeprefix('JSON is malformed: ')}.") from None
+    check_tenant(body.tenant_id)
+    return body
+
+
+def _check_unknown(kind: type[Body], name: str, value: bytes) -> None:
+    if value not in _UNSET_VALUES or name in _V1_FLAGS:
+        raise invalid_argument(
+            f"This engine knows no member {name[:100]!r} here, only: {', '.join(list_members(kind))}."
+        )

@@ -7,12 +7,14 @@ from typing import Any
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.node.gateway.calls.decisions import evaluate_decision
 from flowplane_engine.node.gateway.calls.definitions import get_decision_file_xml, get_decision_xml
+from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.deployments import look_up
 from flowplane_engine.node.rest.request import RestRequest, make_router
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SEARCHES, Spread
+from flowplane_engine.support.replies import Reply
 
 route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
@@ -23,12 +25,13 @@ class _DecisionBody(BodyWithVariables):
 
 
 @route("POST", "/decision-definitions/evaluation", scopes=(Scope.WRITE_INSTANCES,))
-async def _evaluate(request: RestRequest) -> dict[str, Any]:
+def _evaluate(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_DecisionBody)
-    evaluation = gateway.EvaluateDecisionRequest(
-        decisionId=body.decision_definition_id, decisionKey=body.decision_definition_key, variables=body.text
-    )
-    result: gateway.EvaluateDecisionResponse = await request.call(evaluate_decision, evaluation)
+    evaluation = DecisionEvaluation(body.decision_definition_id, body.decision_definition_key, body.text)
+    return request.call(evaluate_decision, evaluation).convert(_describe_result)
+
+
+def _describe_result(result: gateway.EvaluateDecisionResponse) -> dict[str, Any]:
     key = str(result.decisionInstanceKey)
     return {
         **_describe_decision(result),

@@ -18,6 +18,7 @@ from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.requests import Scope, require_any
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 from flowplane_engine.support.form_data import read_parts
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.declaration import Command
@@ -96,11 +97,13 @@ def _describe(item: gateway.Deployment) -> dict[str, Any]:
 def look_up(command: Command[Lookup, Found], content_type: str = "application/json") -> RestHandler:
     """Return a handler that responds with what a call finds by the path's key."""
 
-    async def handle(request: RestRequest) -> HttpResponse | None:
-        found = await request.call(command, Lookup(request.key))
+    def describe(found: Found) -> HttpResponse | None:
         if found.content:
             return HttpResponse(HTTPStatus.OK, found.content, content_type)
         return None
+
+    def handle(request: RestRequest) -> Reply[HttpResponse | None]:
+        return request.call(command, Lookup(request.key)).convert(describe)
 
     return handle
 

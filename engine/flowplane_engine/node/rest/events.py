@@ -12,6 +12,7 @@ from flowplane_engine.node.gateway.calls.events import (
     evaluate_conditions,
     publish_message,
 )
+from flowplane_engine.node.gateway.grpc_messages import MessagePublication, PublishedMessage, SentSignal, Signal
 from flowplane_engine.node.gateway.own_protocol import (
     ConditionEvaluation,
     MessageCorrelation,
@@ -19,7 +20,6 @@ from flowplane_engine.node.gateway.own_protocol import (
     Receivers,
     StartedInstances,
 )
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
 from flowplane_engine.node.rest.problems import describe_error
@@ -56,17 +56,11 @@ class _ConditionsBody(BodyWithVariables):
 @route("POST", "/messages/publication")
 def _publish(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_PublicationBody)
-    message = gateway.PublishMessageRequest(
-        name=body.name,
-        correlationKey=str(body.correlation_key),
-        timeToLive=body.time_to_live,
-        messageId=body.message_id,
-        variables=body.text,
-    )
+    message = MessagePublication(body.name, str(body.correlation_key), body.time_to_live, body.message_id, body.text)
     return request.call(publish_message, message).convert(_describe_publication)
 
 
-def _describe_publication(response: gateway.PublishMessageResponse) -> dict[str, Any]:
+def _describe_publication(response: PublishedMessage) -> dict[str, Any]:
     return {"messageKey": str(response.key), "tenantId": DEFAULT_TENANT}
 
 
@@ -111,17 +105,23 @@ async def _deliver(request: RestRequest, delivery: MessageDelivery, reached: Rec
 
 
 @route("POST", "/signals/broadcast")
-async def _broadcast(request: RestRequest) -> dict[str, Any]:
+def _broadcast(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_SignalBody)
-    signal = gateway.BroadcastSignalRequest(signalName=body.signal_name, variables=body.text)
-    return {"signalKey": str((await request.call(broadcast_signal, signal)).key), "tenantId": DEFAULT_TENANT}
+    return request.call(broadcast_signal, Signal(body.signal_name, body.text)).convert(_describe_signal)
+
+
+def _describe_signal(signal: SentSignal) -> dict[str, Any]:
+    return {"signalKey": str(signal.key), "tenantId": DEFAULT_TENANT}
 
 
 @route("POST", "/conditionals/evaluation")
-async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
+def _evaluate_conditions(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_ConditionsBody)
     evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.stored_variables)
-    started: StartedInstances = await request.call(evaluate_conditions, evaluation)
+    return request.call(evaluate_conditions, evaluation).convert(_describe_started)
+
+
+def _describe_started(started: StartedInstances) -> dict[str, Any]:
     instances = [
         {"processDefinitionKey": str(process), "processInstanceKey": str(key)} for process, key in started.keys
     ]

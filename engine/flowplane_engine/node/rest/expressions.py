@@ -14,6 +14,7 @@ from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Since, Spread
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -28,10 +29,10 @@ class _ExpressionBody(BodyWithVariables):
 
 # An expression can read an instance's variables, so it needs the scope for reading them.
 @route("POST", "/expression/evaluation")
-async def _evaluate(request: RestRequest) -> msgspec.Raw:
+def _evaluate(request: RestRequest) -> Reply[msgspec.Raw]:
     body = request.read(_ExpressionBody)
     if not body.expression.strip() or len(body.expression) > MAX_LENGTH:
         raise invalid_argument(f'Give an expression such as "=x + y", of at most {MAX_LENGTH:,} characters.')
     # Clients send -1 for no key.
     evaluation = ExpressionEvaluation(max(body.scope_key, 0), body.expression, body.stored_variables)
-    return msgspec.Raw((await request.call(evaluate_expression, evaluation)).content)
+    return request.call(evaluate_expression, evaluation).convert(lambda found: msgspec.Raw(found.content))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
@@ -15,9 +16,15 @@ from flowplane_engine.node.gateway.calls.instances import (
     set_variables,
 )
 from flowplane_engine.node.gateway.calls.starts import create_instance, create_with_result
-from flowplane_engine.node.gateway.labels import add_ends, add_labels, read_labels
+from flowplane_engine.node.gateway.grpc_messages import (
+    AwaitedStart,
+    IncidentResolution,
+    InstanceCancellation,
+    InstanceStart,
+    StartedInstance,
+    VariablesWrite,
+)
 from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, SuspensionChange
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
@@ -73,89 +80,84 @@ def _create(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_CreationBody)
     if not body.process_definition_id and body.process_definition_key < 1:
         raise invalid_argument("Name the process, by processDefinitionId or processDefinitionKey.")
-    creation = gateway.CreateProcessInstanceRequest(
-        bpmnProcessId=body.process_definition_id,
-        processDefinitionKey=max(body.process_definition_key, 0),
-        version=body.process_definition_version,
-        variables=body.text,
-        startInstructions=[
-            gateway.ProcessInstanceCreationStartInstruction(elementId=instruction.element_id)
-            for instruction in body.start_instructions
-        ],
+    start = InstanceStart(
+        body.process_definition_id,
+        max(body.process_definition_key, 0),
+        body.process_definition_version,
+        body.text,
+        tags=tuple(body.tags),
+        business_id=body.business_id,
     )
-    add_labels(creation, body.tags, body.business_id)
-    add_ends(creation, (instruction.after_element_id for instruction in body.runtime_instructions))
-    if body.await_completion:
-        waiting = gateway.CreateProcessInstanceWithResultRequest(
-            request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
-        )
-        return request.call(create_with_result, waiting).convert(_describe_result)
-    return request.call(create_instance, creation).convert(_describe_start)
+    if body.start_instructions:
+        start.start_at = tuple(instruction.element_id for instruction in body.start_instructions)
+    if body.runtime_instructions:
+        start.ends_after = tuple(instruction.after_element_id for instruction in body.runtime_instructions)
+    if not body.await_completion:
+        return request.call(create_instance, start).convert(_describe_start)
+    awaited = AwaitedStart(*msgspec.structs.astuple(start))
+    awaited.timeout_ms = body.request_timeout
+    awaited.variable_names = tuple(body.fetch_variables)
+    return request.call(create_with_result, awaited).convert(_describe_start)
 
 
-def _describe_result(response: gateway.CreateProcessInstanceWithResultResponse) -> dict[str, Any]:
-    return _describe_start(response) | {"variables": msgspec.Raw(response.variables)}
-
-
-def _describe_start(
-    response: gateway.CreateProcessInstanceResponse | gateway.CreateProcessInstanceWithResultResponse,
-) -> dict[str, Any]:
-    tags, business_id = read_labels(response)
+def _describe_start(instance: StartedInstance) -> dict[str, Any]:
     return {
-        "processInstanceKey": str(response.processInstanceKey),
-        "processDefinitionId": response.bpmnProcessId,
-        "processDefinitionVersion": response.version,
-        "processDefinitionKey": str(response.processDefinitionKey),
-        "variables": EMPTY,
+        "processInstanceKey": str(instance.key),
+        "processDefinitionId": instance.process_id,
+        "processDefinitionVersion": instance.version,
+        "processDefinitionKey": str(instance.process_key),
+        "variables": msgspec.Raw(instance.variables) or EMPTY,
         "tenantId": DEFAULT_TENANT,
-        "tags": tags,
-        "businessId": write_business_id(business_id),
+        "tags": instance.tags,
+        "businessId": write_business_id(instance.business_id),
     }
 
 
 @route("POST", "/process-instances/{key}/cancellation")
 def _cancel(request: RestRequest) -> Reply[None]:
     request.read(Body)
-    return request.call_for_no_content(
-        cancel_instance, gateway.CancelProcessInstanceRequest(processInstanceKey=request.key)
-    )
+    return request.call_for_no_content(cancel_instance, InstanceCancellation(request.key))
 
 
 @route("POST", "/process-instances/{key}/suspension", since=FIRST_SUSPENSIONS)
-async def _suspend(request: RestRequest) -> None:
-    await _change_suspension(request, is_suspended=True)
+def _suspend(request: RestRequest) -> Reply[None]:
+    return _change_suspension(request, is_suspended=True)
 
 
 @route("POST", "/process-instances/{key}/resumption", since=FIRST_SUSPENSIONS)
-async def _resume(request: RestRequest) -> None:
-    await _change_suspension(request, is_suspended=False)
+def _resume(request: RestRequest) -> Reply[None]:
+    return _change_suspension(request, is_suspended=False)
 
 
-async def _change_suspension(request: RestRequest, *, is_suspended: bool) -> None:
+def _change_suspension(request: RestRequest, *, is_suspended: bool) -> Reply[None]:
     request.read(Body)
-    answer: Changed = await request.call(change_suspension, SuspensionChange(request.key, is_suspended))
+    change = SuspensionChange(request.key, is_suspended)
+    return request.call(change_suspension, change).convert(partial(_require_change, change))
+
+
+def _require_change(change: SuspensionChange, answer: Changed) -> None:
     if not answer.has_changed:
-        state = "suspended already" if is_suspended else "not suspended"
-        raise Refused(f"The process instance {request.key} is {state}.", RpcStatus.FAILED_PRECONDITION)
+        state = "suspended already" if change.is_suspended else "not suspended"
+        raise Refused(f"The process instance {change.key} is {state}.", RpcStatus.FAILED_PRECONDITION)
 
 
 @route("PUT", "/element-instances/{key}/variables")
 def _set_variables(request: RestRequest) -> Reply[None]:
     body = request.read(_VariablesBody)
-    change = gateway.SetVariablesRequest(elementInstanceKey=request.key, variables=body.text, local=body.local)
+    change = VariablesWrite(request.key, body.text, body.local)
     return request.call_for_no_content(set_variables, change)
 
 
 @route("POST", "/incidents/{key}/resolution")
 def _resolve_incident(request: RestRequest) -> Reply[None]:
     request.read(Body)
-    return request.call_for_no_content(resolve_incident, gateway.ResolveIncidentRequest(incidentKey=request.key))
+    return request.call_for_no_content(resolve_incident, IncidentResolution(request.key))
 
 
 @route("POST", "/element-instances/ad-hoc-activities/{key}/activation")
-async def _activate_ad_hoc_elements(request: RestRequest) -> None:
+def _activate_ad_hoc_elements(request: RestRequest) -> Reply[None]:
     body = request.read(_AdHocBody)
     elements = [(element.element_id, to_stored_variables(element.variables)) for element in body.elements]
-    await request.call(
+    return request.call_for_no_content(
         activate_ad_hoc_elements, AdHocActivation(request.key, elements, body.cancel_remaining_instances)
     )

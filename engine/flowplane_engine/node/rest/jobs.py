@@ -15,7 +15,15 @@ from flowplane_engine.node.gateway.calls.jobs import (
     update_job_retries,
     update_job_timeout,
 )
-from flowplane_engine.node.gateway.job_fields import describe_kind, write_corrections
+from flowplane_engine.node.gateway.grpc_messages import (
+    JobCompletion,
+    JobError,
+    JobFailure,
+    JobRetriesUpdate,
+    JobTimeoutUpdate,
+    ReportedResult,
+)
+from flowplane_engine.node.gateway.job_fields import describe_kind
 from flowplane_engine.node.gateway.labels import read_labels
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
@@ -72,18 +80,15 @@ class _Result(Part, forbid_unknown_fields=False):
     is_completion_condition_fulfilled: bool | None = None
     is_cancel_remaining_instances: bool | None = None
 
-    def to_message(self) -> gateway.JobResult:
-        elements = [
-            gateway.JobResultActivateElement(elementId=element.element_id, variables=bytes(element.variables).decode())
-            for element in self.activate_elements or ()
-        ]
-        return gateway.JobResult(
-            denied=self.denied,
-            deniedReason=self.denied_reason,
-            corrections=write_corrections(msgspec.to_builtins(self.corrections) or {}),
-            activateElements=elements,
-            isCompletionConditionFulfilled=self.is_completion_condition_fulfilled,
-            isCancelRemainingInstances=self.is_cancel_remaining_instances,
+    def to_reported(self) -> ReportedResult:
+        elements = self.activate_elements or ()
+        return ReportedResult(
+            is_denied=bool(self.denied),
+            denied_reason=self.denied_reason or "",
+            corrections=msgspec.to_builtins(self.corrections) or {},
+            elements=[(element.element_id, bytes(element.variables).decode()) for element in elements],
+            is_fulfilled=bool(self.is_completion_condition_fulfilled),
+            cancels_remaining=bool(self.is_cancel_remaining_instances),
         )
 
 
@@ -163,26 +168,20 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
 @route("POST", "/jobs/{key}/completion")
 def _complete(request: RestRequest) -> Reply[None]:
     body = request.read(_JobResultBody)
-    completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text, jobLeaseToken=body.job_lease_token)
+    completion = JobCompletion(request.key, body.text, body.job_lease_token)
     if body.result != EMPTY:
         try:
-            result = msgspec.json.decode(body.result, type=_Result, strict=False).to_message()
+            completion.result = msgspec.json.decode(body.result, type=_Result, strict=False).to_reported()
         except msgspec.DecodeError as error:
-            result = gateway.JobResult(problem=f"The job's result is not valid: {error}.")
-        completion.result.append(result.SerializeToString())
+            completion.result = ReportedResult(problem=f"The job's result is not valid: {error}.")
     return request.call_for_no_content(complete_job, completion)
 
 
 @route("POST", "/jobs/{key}/failure")
 def _fail(request: RestRequest) -> Reply[None]:
     body = request.read(_FailureBody)
-    failure = gateway.FailJobRequest(
-        jobKey=request.key,
-        retries=body.retries,
-        errorMessage=body.error_message,
-        retryBackOff=body.retry_back_off,
-        variables=body.text,
-        jobLeaseToken=body.job_lease_token,
+    failure = JobFailure(
+        request.key, body.retries, body.error_message, body.retry_back_off, body.text, body.job_lease_token
     )
     return request.call_for_no_content(fail_job, failure)
 
@@ -190,13 +189,7 @@ def _fail(request: RestRequest) -> Reply[None]:
 @route("POST", "/jobs/{key}/error")
 def _throw_error(request: RestRequest) -> Reply[None]:
     body = request.read(_ErrorBody)
-    error = gateway.ThrowErrorRequest(
-        jobKey=request.key,
-        errorCode=body.error_code,
-        errorMessage=body.error_message,
-        variables=body.text,
-        jobLeaseToken=body.job_lease_token,
-    )
+    error = JobError(request.key, body.error_code, body.error_message, body.text, body.job_lease_token)
     return request.call_for_no_content(throw_error, error)
 
 
@@ -210,16 +203,6 @@ async def _change(request: RestRequest) -> None:
     if changes.retries is not None and changes.retries < 1:
         raise invalid_argument(f"Retries must be above 0, not {changes.retries}.")
     if changes.timeout is not None:
-        await request.call(
-            update_job_timeout,
-            gateway.UpdateJobTimeoutRequest(
-                jobKey=request.key, timeout=changes.timeout, jobLeaseToken=body.job_lease_token
-            ),
-        )
+        await request.call(update_job_timeout, JobTimeoutUpdate(request.key, changes.timeout, body.job_lease_token))
     if changes.retries is not None:
-        await request.call(
-            update_job_retries,
-            gateway.UpdateJobRetriesRequest(
-                jobKey=request.key, retries=changes.retries, jobLeaseToken=body.job_lease_token
-            ),
-        )
+        await request.call(update_job_retries, JobRetriesUpdate(request.key, changes.retries, body.job_lease_token))

@@ -9,8 +9,8 @@ import msgspec
 from flowplane_engine.core.commands.modification import Activation, Modification, Move
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.calls.instances import apply_modification, migrate_instance
+from flowplane_engine.node.gateway.grpc_messages import InstanceMigration
 from flowplane_engine.node.gateway.own_protocol import InstanceModification
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
@@ -121,10 +121,6 @@ def _choose_name(element_id: str | None, key: int | None) -> int | str:
 @route("POST", "/process-instances/{key}/migration")
 def _migrate(request: RestRequest) -> Reply[None]:
     body = request.read(_MigrationBody)
-    migration = gateway.MigrateProcessInstanceRequest(processInstanceKey=request.key)
-    migration.migrationPlan.targetProcessDefinitionKey = body.target_process_definition_key
-    for mapping in body.mapping_instructions:
-        migration.migrationPlan.mappingInstructions.add(
-            sourceElementId=mapping.source_element_id, targetElementId=mapping.target_element_id
-        )
+    mappings = [(mapping.source_element_id, mapping.target_element_id) for mapping in body.mapping_instructions]
+    migration = InstanceMigration(request.key, body.target_process_definition_key, mappings)
     return request.call_for_no_content(migrate_instance, migration)

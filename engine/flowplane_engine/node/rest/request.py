@@ -77,7 +77,7 @@ class RestRequest:
 
     def call_for_no_content(self, command: Command[_Message, Any], message: _Message) -> Reply[None]:
         """Begin a command whose success is all that the client learns."""
-        return self.commands.run(command, message).convert(_drop)
+        return self.commands.run(command, message).convert(drop_result)
 
     async def ask_view(self, *, changes: bool = False) -> HttpResponse:
         """Return what this route's handler in the view says, once the view has all acknowledged commands.
@@ -95,8 +95,8 @@ class RestRequest:
         return await read_view_response(response)
 
 
-def _drop(_result: object) -> None:
-    return None
+def drop_result(_result: object) -> None:
+    """Return nothing, which a route sends as no content."""
 
 
 async def read_view_response(response: Response) -> HttpResponse:
@@ -110,7 +110,7 @@ async def read_view_response(response: Response) -> HttpResponse:
     return HttpResponse(HTTPStatus(response.status), body)
 
 
-# A handler gives a response, or what is to be sent as JSON, or None for no content. It may raise `Refused`.
+# A handler gives what `describe_outcome` takes, or raises `Refused`.
 # One that only runs a command returns that command's reply, so that it needs no task.
 RestHandler: TypeAlias = Callable[[RestRequest], Awaitable[Any]]
 

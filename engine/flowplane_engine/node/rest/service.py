@@ -136,16 +136,19 @@ class RestService:
             reply = to_reply(route.handler(request))
         except Exception as error:  # noqa: BLE001 - the reply raises it
             reply = Reply(None, error=error)
-        return reply.then(partial(_describe_outcome, route.name, head.target))
+        return reply.then(partial(describe_outcome, route.name, head.target))
 
 
-def _describe_outcome(route_name: str, target: str, read: Callable[[], object]) -> HttpResponse:
+def describe_outcome(route_name: str, target: str, read: Callable[[], object]) -> HttpResponse:
+    """A handler's result is a response, or JSON as bytes or as a value, or nothing for no content."""
     try:
         result = read()
-        if result is None:
-            return HttpResponse(HTTPStatus.NO_CONTENT)
         if isinstance(result, HttpResponse):
             return result
+        if result is None or result == b"":
+            return HttpResponse(HTTPStatus.NO_CONTENT)
+        if isinstance(result, bytes):
+            return HttpResponse(HTTPStatus.OK, result)
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
     except Exception as error:  # noqa: BLE001 - the client always gets a response
         return describe_refusal(describe_error(error, route_name), target)

@@ -23,7 +23,8 @@ class Method:
     `handle_with_header` replaces the handler of a single response, and gets that header too.
     """
 
-    request_type: type[Message]
+    # A protocol buffer's class, or one with the same `FromString` and `DESCRIPTOR`.
+    request_type: type[Any]
     # The request is an instance of `request_type`, which a type checker cannot follow through a mapping of methods.
     handler: Callable[[Any], Awaitable[Message]] | Callable[[Any], AsyncIterator[Message]]
     is_streaming: bool = False

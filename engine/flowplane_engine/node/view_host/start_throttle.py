@@ -149,7 +149,7 @@ class StartThrottle:
 
     @contextmanager
     def _taking_places(self, request: Any) -> Iterator[None]:
-        places = 1 + len(getattr(getattr(request, "request", request), "variables", "")) // _PLACE_BYTES
+        places = 1 + len(getattr(request, "variables", "")) // _PLACE_BYTES
         self._waiting += places
         try:
             yield

@@ -1,8 +1,9 @@
 """The common requests of /engine-rest wait for nothing but the disk, so they create no task."""
 
 import pytest
-from tests.node.camunda7.client import Api, external, model, values
+from tests.node.camunda7.client import REVIEW, Api, decision, external, model, values
 from tests.node.process import NodeProcess
+from tests.node.rest.client import Rest
 
 pytestmark = pytest.mark.interpreted
 
@@ -24,22 +25,68 @@ runpy.run_module("flowplane_engine", run_name="__main__")
 """
 
 
-def test_starts_and_the_reports_of_workers_create_no_task(tmp_path, name):
-    waits = tmp_path / "waits"
-    program = "-c", NODE_THAT_LISTS_ITS_WAITS.format(path=str(waits))
-    with NodeProcess(tmp_path / "data", program=program) as node, Api(node.port) as api:
-        api.deploy(model(name, external(name)))
-        api.start(name)
-        api.start(name)
-        first, second = api.fetch(name)
-        waits.unlink()
+@pytest.fixture(scope="module")
+def waits(tmp_path_factory):
+    """A file with a line for each request: `Task` if it has created one, and otherwise `Future`."""
+    return tmp_path_factory.mktemp("no_tasks") / "waits"
 
-        api.start(name, variables=values(amount=1))
-        statuses = [
-            api.report(first, "extendLock", newDuration=60_000),
-            api.report(first, "complete", variables=values(paid=True)),
-            api.report(second, "failure", retries=1),
-        ]
+
+@pytest.fixture(scope="module")
+def node(waits):
+    program = "-c", NODE_THAT_LISTS_ITS_WAITS.format(path=str(waits))
+    with NodeProcess(waits.with_name("data"), program=program) as node:
+        yield node
+
+
+@pytest.fixture
+def api(node):
+    with Api(node.port) as api:
+        yield api
+
+
+def test_starts_and_the_reports_of_workers_create_no_task(api, waits, name):
+    api.deploy(model(name, external(name)))
+    api.start(name)
+    api.start(name)
+    first, second = api.fetch(name)
+    waits.unlink()
+
+    api.start(name, variables=values(amount=1))
+    statuses = [
+        api.report(first, "extendLock", newDuration=60_000),
+        api.report(first, "complete", variables=values(paid=True)),
+        api.report(second, "failure", retries=1),
+    ]
 
     assert statuses == [204, 204, 204]
     assert waits.read_text().split() == ["Future"] * 4
+
+
+def test_the_commands_on_tasks_variables_and_instances_create_no_task(node, api, waits, name):
+    api.deploy(model(name, REVIEW, external(name)))
+    api.deploy(decision(name), "decision.dmn")
+    instance = api.start(name)
+    with Rest(node.port) as rest:
+        (found,) = rest.post("user-tasks/search", filter={"processInstanceKey": instance})["items"]
+    task = found["userTaskKey"]
+    waits.unlink()
+
+    responses = [
+        api.send("POST", f"process-definition/key/{name}/submit-form", json={}),
+        api.send("POST", f"task/{task}/assignee", json={"userId": "ada"}),
+        api.send("GET", f"task/{task}/identity-links"),
+        api.send("POST", f"task/{task}/unclaim"),
+        api.send("GET", f"task/{task}/form-variables"),
+        api.send("POST", f"task/{task}/complete", json={"withVariablesInReturn": True}),
+        api.send("PUT", f"process-instance/{instance}/variables/amount", json={"value": 1}),
+        api.send("POST", f"execution/{instance}/localVariables", json={"modifications": values(paid=True)}),
+        api.send("GET", f"process-instance/{instance}/variables"),
+        api.send("GET", f"process-instance/{instance}/variables/amount"),
+        api.send("POST", f"decision-definition/key/{name}/evaluate", json={"variables": values(amount=1)}),
+        api.send("PUT", f"process-instance/{instance}/suspended", json={"suspended": True}),
+        api.send("DELETE", f"process-instance/{instance}"),
+        api.send("DELETE", f"process-instance/{instance}?failIfNotExists=false"),
+    ]
+
+    assert [response.text for response in responses if not response.is_success] == []
+    assert waits.read_text().split() == ["Future"] * len(responses)

@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.node.gateway.calls.deletions import describe_deletion
-from flowplane_engine.node.gateway.job_fields import write_corrections
+from flowplane_engine.node.gateway.grpc_messages import JobCompletion, ReportedResult
 from flowplane_engine.node.gateway.protocol import gateway
 from grpc import StatusCode
 from pyzeebe.proto import gateway_pb2 as pb
@@ -105,8 +105,13 @@ def test_pyzeebe_keeps_its_own_classes():
             field(2, b"a") + field(3, b"b") + field(6, b"c") + field(7, b"d") + b"\x40\x01",
         ),
         (
-            write_corrections({"assignee": None, "dueDate": "", "followUpDate": "a", "candidateUsers": []}),
-            field(2, b"") + field(3, b"a") + field(4, b""),
+            JobCompletion(
+                0,
+                result=ReportedResult(
+                    corrections={"assignee": None, "dueDate": "", "followUpDate": "a", "candidateUsers": []}
+                ),
+            ),
+            field(3, field(2, field(2, b"") + field(3, b"a") + field(4, b""))),
         ),
         (
             describe_deletion(7, {"batchOperationKey": "8", "batchOperationType": "DELETE_PROCESS_INSTANCE"}),

@@ -85,6 +85,10 @@ def test_the_common_requests_of_rest_create_no_task(harness, rest):
     rest.post("process-instances", processDefinitionId="quick", awaitCompletion=True)
     rest.post(f"jobs/{job_key}/completion")
     rest.post("messages/publication", name="paid", correlationKey="a")
+    key = rest.post("process-instances", processDefinitionId="process")["processInstanceKey"]
+    rest.post(f"process-instances/{key}/suspension")
+    rest.post(f"process-instances/{key}/resumption")
+    rest.post("conditionals/evaluation", variables={})
 
     assert tasks == []
 

@@ -3,6 +3,13 @@
 import asyncio
 from contextlib import suppress
 
+from flowplane_engine.node.gateway.grpc_messages import (
+    InstanceStart,
+    JobCompletion,
+    MessagePublication,
+    Signal,
+    VariablesWrite,
+)
 from flowplane_engine.node.gateway.own_protocol import SuspensionChange
 from flowplane_engine.node.gateway.protocol import gateway
 from tests.simulation.cases import REFUSALS
@@ -50,24 +57,22 @@ class Clients:
         partition, key = self._instances.get(command.instance, (0, 0))
         match command.action:
             case "start":
-                request = gateway.CreateProcessInstanceRequest(
-                    bpmnProcessId=model.process_id, version=-1, variables=variables, businessId=command.key.encode()
-                )
+                request = InstanceStart(model.process_id, version=-1, variables=variables, business_id=command.key)
                 response = await self._call_partition(command.partition, "CreateProcessInstance", request)
-                self._instances[command.name] = command.partition, response.processInstanceKey
+                self._instances[command.name] = command.partition, response.key
             case "message":
-                request = gateway.PublishMessageRequest(
-                    name=command.target, correlationKey=command.key, timeToLive=1000 * command.ttl, variables=variables
+                request = MessagePublication(
+                    command.target, command.key, ttl_ms=1000 * command.ttl, variables=variables
                 )
                 await self._call_any("PublishMessage", request)
             case "signal":
-                request = gateway.BroadcastSignalRequest(signalName=command.target, variables=variables)
+                request = Signal(command.target, variables)
                 await self._call_partition(command.partition, "BroadcastSignal", request)
             case "complete":
                 job_key = find_job(self._find_replica(partition)[1].state, key, command.target)
-                await self._call_any("CompleteJob", gateway.CompleteJobRequest(jobKey=job_key, variables=variables))
+                await self._call_any("CompleteJob", JobCompletion(job_key, variables))
             case "write":
-                request = gateway.SetVariablesRequest(elementInstanceKey=key, variables=variables)
+                request = VariablesWrite(key, variables)
                 await self._call_any("SetVariables", request)
             case "suspend" | "resume":
                 await self._call_any("ChangeSuspension", SuspensionChange(key, command.action == "suspend"))

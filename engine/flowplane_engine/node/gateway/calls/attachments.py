@@ -155,5 +155,5 @@ async def delete_attachments(partition: Partition, request: AttachmentRemoval) -
     names = list(request.names)
     count = 0
     while names:
-        count += await partition.submit(partition.engine.delete_attachments, names)
+        count += await partition.submit(partition.engine.delete_attachments, names, is_finishing=True)
     return Removed(count, [], 0)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import cache, partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Self
@@ -48,8 +49,8 @@ def _classify(partition: Partition, call: Camunda7Call) -> Hashable:
     return kind
 
 
-def _is_at_once(call: Camunda7Call) -> bool:
-    return not _load_dispatch().waits(call)
+def _waits(call: Camunda7Call) -> bool:
+    return bool(_load_dispatch().waits(call))
 
 
 def _run(partition: Partition, call: Camunda7Call) -> Any:
@@ -60,9 +61,11 @@ _declare = partial(
     waiting_command,
     request_type=Camunda7Call,
     response_type=Found,
-    is_at_once=_is_at_once,
+    waits=_waits,
     kind=_classify,
     timing=Timing.DURATION,
 )
 run_camunda7: Command[Camunda7Call, Found] = _declare("RunCamunda7", home=ByKey())(_run)
 start_camunda7: Command[Camunda7Call, Found] = _declare("StartCamunda7", home=AnyPartition(), starts=always)(_run)
+# Only the client's node waits for the view, so the partition's leader gets this under the first name.
+evaluate_camunda7 = replace(run_camunda7, yields_to_view=True)

@@ -29,5 +29,5 @@ def list_changes(partition: Partition, request: ChangeSearch) -> FoundChanges:
 @command("EraseChanges", ChangeErasure, Done, home=FirstPartition())
 def erase_changes(partition: Partition, request: ChangeErasure) -> Done:
     """Erase the values of entries."""
-    partition.begin(partition.engine.erase_changes, request.ids, with_names=request.with_names)
+    partition.begin(partition.engine.erase_changes, request.ids, with_names=request.with_names, is_finishing=True)
     return Done()

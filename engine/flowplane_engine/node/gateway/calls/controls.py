@@ -59,6 +59,7 @@ def pause_process(partition: Partition, request: ProcessPause) -> Done:
         partition.host.find_common_format(),
         is_paused=request.is_paused,
         author=find_author(),
+        is_finishing=True,
     )
     return Done()
 
@@ -67,7 +68,9 @@ def pause_process(partition: Partition, request: ProcessPause) -> Done:
 def set_limits(partition: Partition, request: NewLimits) -> NewLimits:
     """Change some limits, and return what is set for each."""
     engine = partition.engine
-    partition.begin(engine.set_limits, request.limits, partition.host.find_common_format(), author=find_author())
+    partition.begin(
+        engine.set_limits, request.limits, partition.host.find_common_format(), author=find_author(), is_finishing=True
+    )
     return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
 
 
@@ -82,6 +85,7 @@ def set_job_limit(partition: Partition, request: NewJobLimit) -> Done:
         max_format,
         author=find_author(),
         unchanged=request.unchanged,
+        is_finishing=True,
     )
     return Done()
 
@@ -98,7 +102,9 @@ def change_cluster_variable(partition: Partition, request: ClusterVariableChange
     """Set or delete a cluster variable."""
     change = partition.engine.change_cluster_variable
     max_format = partition.host.find_common_format()
-    stored = partition.begin(change, request.variable, request.expected_version, max_format, author=find_author())
+    stored = partition.begin(
+        change, request.variable, request.expected_version, max_format, author=find_author(), is_finishing=True
+    )
     return _list_variables(partition.engine.state, [stored])
 
 
@@ -124,7 +130,7 @@ async def cancel_instances(partition: Partition, request: Removal) -> Removed:
     since = partition.read_ms()
     # The newest instances are cancelled first and at once, before a process that starts itself has a successor.
     while keys and not request.is_dry_run:
-        removed.count += await partition.submit(partition.engine.cancel_instances, keys)
+        removed.count += await partition.submit(partition.engine.cancel_instances, keys, is_finishing=True)
     removed.times = since, partition.read_ms()
     await partition.wait_for_disk()
     return removed
@@ -135,9 +141,9 @@ async def purge(partition: Partition, request: PartitionPurge) -> Done:
     """Delete erased messages, or move the log past erased data."""
     keys = list(request.messages)
     while keys:
-        await partition.submit(partition.engine.delete_messages, keys)
+        await partition.submit(partition.engine.delete_messages, keys, is_finishing=True)
     if request.messages:
-        await partition.submit(partition.engine.erase_kept_messages, request.messages)
+        await partition.submit(partition.engine.erase_kept_messages, request.messages, is_finishing=True)
     else:
         sizes = []
         if request.pads:
@@ -163,7 +169,7 @@ async def delete_messages(partition: Partition, request: Removal) -> Removed:
     if request.is_dry_run:
         removed.count = len(keys)
     while keys and not request.is_dry_run:
-        removed.count += await partition.submit(partition.engine.delete_messages, keys)
+        removed.count += await partition.submit(partition.engine.delete_messages, keys, is_finishing=True)
     await partition.wait_for_disk()
     return removed
 
@@ -184,7 +190,7 @@ async def _delete_kept_messages(partition: Partition, request: Removal) -> Remov
                     removed.expired_samples[copy.message_key] = copy.correlation_key[:_MAX_SAMPLE_LENGTH]
         if copies and not request.is_dry_run:
             keys = {it.message_key for it in copies}
-            await partition.submit(partition.engine.delete_kept_messages, root_key, keys)
+            await partition.submit(partition.engine.delete_kept_messages, root_key, keys, is_finishing=True)
         else:
             await asyncio.sleep(0)
         if len(removed.expired_keys) >= _PORTION_KEYS:

@@ -8,6 +8,7 @@ from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, read_variables
 from flowplane_engine.node.gateway.declaration import Timing, command
+from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     AnyPartition,
@@ -22,13 +23,13 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
 
-def _classify(_partition: Partition, request: gateway.EvaluateDecisionRequest) -> Hashable:
-    return hash((request.decisionId, request.decisionKey))
+def _classify(_partition: Partition, request: DecisionEvaluation) -> Hashable:
+    return hash((request.decision_id, request.decision_key))
 
 
 @command(
     "EvaluateDecision",
-    gateway.EvaluateDecisionRequest,
+    DecisionEvaluation,
     gateway.EvaluateDecisionResponse,
     home=AnyPartition(),
     scope=Scope.WRITE_INSTANCES,
@@ -36,15 +37,17 @@ def _classify(_partition: Partition, request: gateway.EvaluateDecisionRequest) -
     timing=Timing.DURATION,
     yields_to_view=True,
 )
-def evaluate_decision(
-    partition: Partition, request: gateway.EvaluateDecisionRequest
-) -> gateway.EvaluateDecisionResponse:
+def evaluate_decision(partition: Partition, request: DecisionEvaluation) -> gateway.EvaluateDecisionResponse:
     """Evaluate a decision. The protocol reports a failed evaluation in the response, not as an error."""
-    check_tenant(request.tenantId)
+    check_tenant(request.tenant_id)
     variables = read_variables(request.variables)
     # Clients send -1 for no key.
     decision, evaluation, key = partition.begin(
-        partition.engine.evaluate_decision, request.decisionId, max(request.decisionKey, 0), variables
+        partition.engine.evaluate_decision,
+        request.decision_id,
+        max(request.decision_key, 0),
+        variables,
+        is_finishing=True,
     )
     response = gateway.EvaluateDecisionResponse(
         decisionKey=decision.key,

@@ -70,6 +70,7 @@ def delete_resource(partition: Partition, request: gateway.DeleteResourceRequest
         request.resourceKey,
         partition.host.find_common_format(),
         author=find_author(),
+        is_finishing=True,
     )
     return describe_deletion(request.resourceKey)
 
@@ -84,7 +85,7 @@ def delete_resource(partition: Partition, request: gateway.DeleteResourceRequest
 def delete_deployment(partition: Partition, request: DeploymentRemoval) -> DeploymentRemoval:
     """Delete a named deployment, with the versions and files that no other one holds."""
     delete = partition.engine.delete_deployment
-    versions = partition.begin(delete, request.key, request.versions, author=find_author())
+    versions = partition.begin(delete, request.key, request.versions, author=find_author(), is_finishing=True)
     return DeploymentRemoval(request.key, versions)
 
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.waits.reasons import WaitCause
 from flowplane_engine.node.gateway.arguments import (
-    DEFAULT_TENANT,
     check_tenant,
     invalid_argument,
     limit_duration,
     read_variables,
 )
 from flowplane_engine.node.gateway.declaration import Timing, always, command, waiting_command
+from flowplane_engine.node.gateway.grpc_messages import MessagePublication, PublishedMessage, SentSignal, Signal
 from flowplane_engine.node.gateway.own_protocol import (
     ConditionEvaluation,
     Done,
@@ -27,7 +27,6 @@ from flowplane_engine.node.gateway.own_protocol import (
     TimerChange,
     TimerFiring,
 )
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     AnyPartition,
     ByKey,
@@ -49,52 +48,53 @@ _SIGNAL_SECONDS = 5.0
 _POLL_SECONDS = 0.02
 
 
-def _classify_message(_partition: Partition, request: gateway.PublishMessageRequest | MessageCorrelation) -> Hashable:
+def _classify_message(_partition: Partition, request: MessagePublication | MessageCorrelation) -> Hashable:
     """The messages of one name keep their order, because they are of one kind."""
     return hash(request.name)
 
 
-def _is_start_message(node: Node, request: gateway.PublishMessageRequest | MessageCorrelation) -> bool:
+def _is_start_message(node: Node, request: MessagePublication | MessageCorrelation) -> bool:
     return any(state.message_starts.get(request.name) for state in node.list_states())
 
 
-def _classify_signal(_partition: Partition, request: gateway.BroadcastSignalRequest) -> Hashable:
-    return hash(request.signalName)
+def _classify_signal(_partition: Partition, request: Signal) -> Hashable:
+    return hash(request.name)
 
 
-def _is_start_signal(node: Node, request: gateway.BroadcastSignalRequest) -> bool:
+def _is_start_signal(node: Node, request: Signal) -> bool:
     for state in node.list_states():
-        subscriptions = state.signal_subscriptions.get(request.signalName, {}).values()
+        subscriptions = state.signal_subscriptions.get(request.name, {}).values()
         if any(subscription.owner.key in state.processes for subscription in subscriptions):
             return True
-    return request.signalName in node.first_replica.partition.cells.reported.signal_starts
+    return request.name in node.first_replica.partition.cells.reported.signal_starts
 
 
 @command(
     "PublishMessage",
-    gateway.PublishMessageRequest,
-    gateway.PublishMessageResponse,
+    MessagePublication,
+    PublishedMessage,
     home=OfMessage(),
     scope=Scope.PUBLISH,
     kind=_classify_message,
     timing=Timing.DURATION,
     starts=_is_start_message,
 )
-def publish_message(partition: Partition, request: gateway.PublishMessageRequest) -> gateway.PublishMessageResponse:
+def publish_message(partition: Partition, request: MessagePublication) -> PublishedMessage:
     """Publish a message. A tenant is NOT_FOUND here and for signals, as the protocol has it."""
-    check_tenant(request.tenantId, RpcStatus.NOT_FOUND)
+    check_tenant(request.tenant_id, RpcStatus.NOT_FOUND)
     if not request.name:
         raise invalid_argument("The message's name is missing.")
     key = partition.begin(
         partition.engine.publish_message,
         request.name,
-        request.correlationKey,
+        request.correlation_key,
         read_variables(request.variables),
-        limit_duration(request.timeToLive),
-        request.messageId,
+        limit_duration(request.ttl_ms),
+        request.message_id,
         TRACEPARENT.get(),
+        is_finishing=True,
     )
-    return gateway.PublishMessageResponse(key=key, tenantId=DEFAULT_TENANT)
+    return PublishedMessage(key)
 
 
 @command(
@@ -114,6 +114,7 @@ def correlate_message(partition: Partition, request: MessageCorrelation) -> Rece
         request.correlation_key,
         request.variables,
         TRACEPARENT.get(),
+        is_finishing=True,
     )
     return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)
 
@@ -122,28 +123,28 @@ def correlate_message(partition: Partition, request: MessageCorrelation) -> Rece
 def deliver_message(partition: Partition, request: MessageDelivery) -> Receivers:
     """Give a message to a subscription, if that still waits."""
     engine = partition.engine
-    return Receivers(partition.begin(engine.deliver_message, request.key, request.variables, request.message_key))
+    return Receivers(
+        partition.begin(engine.deliver_message, request.key, request.variables, request.message_key, is_finishing=True)
+    )
 
 
 @waiting_command(
     "BroadcastSignal",
-    gateway.BroadcastSignalRequest,
-    gateway.BroadcastSignalResponse,
+    Signal,
+    SentSignal,
     home=AnyPartition(),
     scope=Scope.PUBLISH,
     kind=_classify_signal,
     timing=Timing.DURATION,
     starts=_is_start_signal,
 )
-async def broadcast_signal(
-    partition: Partition, request: gateway.BroadcastSignalRequest
-) -> gateway.BroadcastSignalResponse:
+async def broadcast_signal(partition: Partition, request: Signal) -> SentSignal:
     """Broadcast a signal."""
-    check_tenant(request.tenantId, RpcStatus.NOT_FOUND)
-    if not request.signalName:
+    check_tenant(request.tenant_id, RpcStatus.NOT_FOUND)
+    if not request.name:
         raise invalid_argument("The signal's name is missing.")
     variables = read_variables(request.variables)
-    key = await partition.submit(partition.engine.broadcast_signal, request.signalName, variables)
+    key = await partition.submit(partition.engine.broadcast_signal, request.name, variables, is_finishing=True)
     # The client's next command may depend on a signal that is delivered in portions.
     deadline = time.monotonic() + _SIGNAL_SECONDS
     while time.monotonic() < deadline:
@@ -151,7 +152,7 @@ async def broadcast_signal(
         if not any(state.signals for state in states) and not partition.cells.reported.has_signals:
             break
         await asyncio.sleep(_POLL_SECONDS)
-    return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
+    return SentSignal(key)
 
 
 @command("FireTimer", TimerFiring, Done, home=ByKey())
@@ -164,7 +165,7 @@ def fire_timer(partition: Partition, request: TimerFiring) -> Done:
 @command("MoveTimers", TimerChange, Done, home=ByKey())
 def move_timers(partition: Partition, request: TimerChange) -> Done:
     """Give timers another due time."""
-    partition.begin(partition.engine.move_timers, request.move)
+    partition.begin(partition.engine.move_timers, request.move, is_finishing=True)
     return Done()
 
 
@@ -182,14 +183,14 @@ def explain_wait(partition: Partition, request: Lookup) -> ExplainedWait:
 @command("ReleaseTimer", Lookup, Done, home=ByKey())
 def release_timer(partition: Partition, request: Lookup) -> Done:
     """Let a timer fire that waits for another partition."""
-    partition.begin(partition.engine.release_timer, request.key)
+    partition.begin(partition.engine.release_timer, request.key, is_finishing=True)
     return Done()
 
 
 @command("ReleaseBacklog", Lookup, Done, home=ByKey())
 def release_backlog(partition: Partition, request: Lookup) -> Done:
     """Let nothing wait for a subscription's backlog on a partition that does not answer."""
-    partition.begin(partition.engine.release_backlog, request.key)
+    partition.begin(partition.engine.release_backlog, request.key, is_finishing=True)
     return Done()
 
 

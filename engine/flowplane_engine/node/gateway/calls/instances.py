@@ -13,6 +13,14 @@ from flowplane_engine.node.gateway.arguments import (
 )
 from flowplane_engine.node.gateway.calls.pending_changes import reply_after_listeners
 from flowplane_engine.node.gateway.declaration import Timing, command
+from flowplane_engine.node.gateway.grpc_messages import (
+    IncidentResolution,
+    InstanceCancellation,
+    InstanceMigration,
+    NoResult,
+    VariablesWrite,
+    WrittenVariables,
+)
 from flowplane_engine.node.gateway.own_protocol import (
     AdHocActivation,
     BackoffEnd,
@@ -38,18 +46,16 @@ if TYPE_CHECKING:
 
 @command(
     "CancelProcessInstance",
-    gateway.CancelProcessInstanceRequest,
-    gateway.CancelProcessInstanceResponse,
-    home=ByKey("processInstanceKey"),
+    InstanceCancellation,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
     timing=Timing.DURATION,
 )
-def cancel_instance(
-    partition: Partition, request: gateway.CancelProcessInstanceRequest
-) -> gateway.CancelProcessInstanceResponse:
+def cancel_instance(partition: Partition, request: InstanceCancellation) -> NoResult:
     """Cancel an instance."""
-    partition.begin(partition.engine.cancel_instance, request.processInstanceKey)
-    return gateway.CancelProcessInstanceResponse()
+    partition.begin(partition.engine.cancel_instance, request.key, is_finishing=True)
+    return NoResult()
 
 
 @command("ChangeSuspension", SuspensionChange, Changed, home=ByKey())
@@ -57,8 +63,10 @@ def change_suspension(partition: Partition, request: SuspensionChange) -> Change
     """Suspend or resume an instance."""
     engine = partition.engine
     if request.is_suspended:
-        return Changed(partition.begin(engine.suspend_instance, request.key))
-    return Changed(partition.begin(engine.resume_instance, request.key, shifts_timers=request.shifts_timers))
+        return Changed(partition.begin(engine.suspend_instance, request.key, is_finishing=True))
+    return Changed(
+        partition.begin(engine.resume_instance, request.key, shifts_timers=request.shifts_timers, is_finishing=True)
+    )
 
 
 @command("CountOverdueTimers", OverdueTimerSearch, OverdueTimerCounts, home=ByKey())
@@ -73,7 +81,7 @@ def count_overdue_timers(partition: Partition, request: OverdueTimerSearch) -> O
 @command("EndBackoffs", BackoffEnd, Done, home=ByKey())
 def end_backoffs(partition: Partition, request: BackoffEnd) -> Done:
     """Let an instance's failed jobs run again now."""
-    partition.begin(partition.engine.end_backoffs, request.job_keys)
+    partition.begin(partition.engine.end_backoffs, request.job_keys, is_finishing=True)
     return Done()
 
 
@@ -127,50 +135,42 @@ def activate_ad_hoc_elements(partition: Partition, request: AdHocActivation) -> 
 
 @command(
     "MigrateProcessInstance",
-    gateway.MigrateProcessInstanceRequest,
-    gateway.MigrateProcessInstanceResponse,
-    home=ByKey("processInstanceKey"),
+    InstanceMigration,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
 )
-def migrate_instance(
-    partition: Partition, request: gateway.MigrateProcessInstanceRequest
-) -> gateway.MigrateProcessInstanceResponse:
+def migrate_instance(partition: Partition, request: InstanceMigration) -> NoResult:
     """Migrate an instance to another version of its process."""
-    plan = request.migrationPlan
     element_ids: dict[str, str] = {}
-    for mapping in plan.mappingInstructions:
-        if mapping.sourceElementId in element_ids:
-            raise invalid_argument(f"The element {mapping.sourceElementId!r} is mapped twice.")
-        element_ids[mapping.sourceElementId] = mapping.targetElementId
+    for source_id, target_id in request.mappings:
+        if source_id in element_ids:
+            raise invalid_argument(f"The element {source_id!r} is mapped twice.")
+        element_ids[source_id] = target_id
     partition.begin(
-        partition.engine.migrate_instance,
-        request.processInstanceKey,
-        plan.targetProcessDefinitionKey,
-        element_ids,
+        partition.engine.migrate_instance, request.key, request.target_process_key, element_ids, is_finishing=True
     )
-    return gateway.MigrateProcessInstanceResponse()
+    return NoResult()
 
 
 @command(
     "SetVariables",
-    gateway.SetVariablesRequest,
-    gateway.SetVariablesResponse,
-    home=ByKey("elementInstanceKey"),
+    VariablesWrite,
+    WrittenVariables,
+    home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
     timing=Timing.DURATION,
 )
-def set_variables(
-    partition: Partition, request: gateway.SetVariablesRequest
-) -> gateway.SetVariablesResponse | Reply[gateway.SetVariablesResponse]:
+def set_variables(partition: Partition, request: VariablesWrite) -> WrittenVariables | Reply[WrittenVariables]:
     """Write variables of a scope."""
     change = partition.begin(
         partition.engine.set_variables,
-        request.elementInstanceKey,
+        request.key,
         read_variables(request.variables),
-        is_local=request.local,
+        is_local=request.is_local,
+        is_finishing=True,
     )
-    # The protocol has a key for each such change. This engine keeps none, so it sends the scope's key.
-    return reply_after_listeners(partition, change, gateway.SetVariablesResponse(key=request.elementInstanceKey))
+    return reply_after_listeners(partition, change, WrittenVariables(request.key))
 
 
 @command("GetVariable", VariableLookup, Found, home=ByKey())
@@ -185,13 +185,13 @@ def get_variable(partition: Partition, request: VariableLookup) -> Found:
 
 @command(
     "ResolveIncident",
-    gateway.ResolveIncidentRequest,
-    gateway.ResolveIncidentResponse,
-    home=ByKey("incidentKey"),
+    IncidentResolution,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
     timing=Timing.DURATION,
 )
-def resolve_incident(partition: Partition, request: gateway.ResolveIncidentRequest) -> gateway.ResolveIncidentResponse:
+def resolve_incident(partition: Partition, request: IncidentResolution) -> NoResult:
     """Resolve an incident and retry the failed step."""
-    partition.begin(partition.engine.resolve_incident, request.incidentKey)
-    return gateway.ResolveIncidentResponse()
+    partition.begin(partition.engine.resolve_incident, request.key, is_finishing=True)
+    return NoResult()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.job_leases import ANY_LEASE
+from flowplane_engine.core.flow.job_results import NO_RESULT
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.gateway.arguments import (
     limit_duration,
@@ -12,9 +13,16 @@ from flowplane_engine.node.gateway.arguments import (
 )
 from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
 from flowplane_engine.node.gateway.declaration import Timing, command
+from flowplane_engine.node.gateway.grpc_messages import (
+    JobCompletion,
+    JobError,
+    JobFailure,
+    JobRetriesUpdate,
+    JobTimeoutUpdate,
+    NoResult,
+)
 from flowplane_engine.node.gateway.job_fields import read_result
 from flowplane_engine.node.gateway.own_protocol import Done, ManualFailure
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     ByKey,
 )
@@ -23,142 +31,142 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
-
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.node.partitions.partition import Partition
 
 
-def _classify(partition: Partition, request: gateway.CompleteJobRequest) -> Hashable:
-    return classify_job(partition, request.jobKey)
-
-
 @command(
     "CompleteJob",
-    gateway.CompleteJobRequest,
-    gateway.CompleteJobResponse,
-    home=ByKey("jobKey"),
+    JobCompletion,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WORK_JOBS,
-    kind=_classify,
+    kind=classify_job,
     timing=Timing.DURATION,
 )
-def complete_job(
-    partition: Partition, request: gateway.CompleteJobRequest
-) -> gateway.CompleteJobResponse | Reply[gateway.CompleteJobResponse]:
+def complete_job(partition: Partition, request: JobCompletion) -> NoResult | Reply[NoResult]:
     """Complete a job with the worker's result."""
     variables = read_variables(request.variables)
-    result = read_result(request)
+    result = NO_RESULT if request.result is None else read_result(request.result)
     engine = partition.engine
     try:
-        change = partition.begin(engine.complete_job, request.jobKey, variables, result, "", request.jobLeaseToken)
+        change = partition.begin(
+            engine.complete_job, request.key, variables, result, "", request.lease, is_finishing=True
+        )
     except CommandRejected as rejection:
         _name_command("COMPLETE", rejection)
         raise
     if change is None:
-        return gateway.CompleteJobResponse()
+        return NoResult()
     return Reply(_complete_after_listeners(partition, engine, change))
 
 
-async def _complete_after_listeners(
-    partition: Partition, engine: Engine, change: PendingChange
-) -> gateway.CompleteJobResponse:
+async def _complete_after_listeners(partition: Partition, engine: Engine, change: PendingChange) -> NoResult:
     try:
         await wait_for_listeners(partition, engine, change)
     except CommandRejected as rejection:
         _name_command("COMPLETE", rejection)
         raise
-    return gateway.CompleteJobResponse()
+    return NoResult()
 
 
 @command(
     "FailJob",
-    gateway.FailJobRequest,
-    gateway.FailJobResponse,
-    home=ByKey("jobKey"),
+    JobFailure,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WORK_JOBS,
     timing=Timing.DURATION,
 )
-def fail_job(partition: Partition, request: gateway.FailJobRequest) -> gateway.FailJobResponse:
+def fail_job(partition: Partition, request: JobFailure) -> NoResult:
     """Schedule a retry of a job, or raise an incident."""
     try:
         partition.begin(
             partition.engine.fail_job,
-            request.jobKey,
+            request.key,
             request.retries,
-            limit_duration(request.retryBackOff),
-            request.errorMessage,
+            limit_duration(request.back_off_ms),
+            request.error_message,
             read_variables(request.variables),
-            lease=request.jobLeaseToken,
+            lease=request.lease,
+            is_finishing=True,
         )
     except CommandRejected as rejection:
         _name_command("FAIL", rejection)
         raise
-    return gateway.FailJobResponse()
+    return NoResult()
 
 
 @command("FailAnyJob", ManualFailure, Done, home=ByKey())
 def fail_any_job(partition: Partition, request: ManualFailure) -> Done:
     """Fail a job for a person."""
-    partition.begin(partition.engine.fail_job, request.key, request.retries, message=request.message, is_manual=True)
+    partition.begin(
+        partition.engine.fail_job,
+        request.key,
+        request.retries,
+        message=request.message,
+        is_manual=True,
+        is_finishing=True,
+    )
     return Done()
 
 
 @command(
     "ThrowError",
-    gateway.ThrowErrorRequest,
-    gateway.ThrowErrorResponse,
-    home=ByKey("jobKey"),
+    JobError,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WORK_JOBS,
     timing=Timing.DURATION,
 )
-def throw_error(partition: Partition, request: gateway.ThrowErrorRequest) -> gateway.ThrowErrorResponse:
+def throw_error(partition: Partition, request: JobError) -> NoResult:
     """Let the process handle a business error."""
     partition.begin(
         partition.engine.throw_error,
-        request.jobKey,
-        request.errorCode,
-        request.errorMessage,
+        request.key,
+        request.error_code,
+        request.error_message,
         read_variables(request.variables),
-        request.jobLeaseToken,
+        request.lease,
+        is_finishing=True,
     )
-    return gateway.ThrowErrorResponse()
+    return NoResult()
 
 
 @command(
     "UpdateJobRetries",
-    gateway.UpdateJobRetriesRequest,
-    gateway.UpdateJobRetriesResponse,
-    home=ByKey("jobKey"),
+    JobRetriesUpdate,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WORK_JOBS,
 )
-def update_job_retries(
-    partition: Partition, request: gateway.UpdateJobRetriesRequest
-) -> gateway.UpdateJobRetriesResponse:
+def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoResult:
     """Set a job's remaining retries."""
     partition.begin(
         partition.engine.update_job_retries,
-        request.jobKey,
+        request.key,
         request.retries,
-        request.jobLeaseToken or ANY_LEASE,
+        request.lease or ANY_LEASE,
+        is_finishing=True,
     )
-    return gateway.UpdateJobRetriesResponse()
+    return NoResult()
 
 
 @command(
     "UpdateJobTimeout",
-    gateway.UpdateJobTimeoutRequest,
-    gateway.UpdateJobTimeoutResponse,
-    home=ByKey("jobKey"),
+    JobTimeoutUpdate,
+    NoResult,
+    home=ByKey(),
     scope=Scope.WORK_JOBS,
 )
-def update_job_timeout(
-    partition: Partition, request: gateway.UpdateJobTimeoutRequest
-) -> gateway.UpdateJobTimeoutResponse:
+def update_job_timeout(partition: Partition, request: JobTimeoutUpdate) -> NoResult:
     """Set how long a worker has its job from now on."""
-    timeout_ms = limit_duration(request.timeout)
-    partition.begin(partition.engine.update_job_timeout, request.jobKey, timeout_ms, request.jobLeaseToken or ANY_LEASE)
-    return gateway.UpdateJobTimeoutResponse()
+    timeout_ms = limit_duration(request.timeout_ms)
+    partition.begin(
+        partition.engine.update_job_timeout, request.key, timeout_ms, request.lease or ANY_LEASE, is_finishing=True
+    )
+    return NoResult()
 
 
 def _name_command(name: str, rejection: CommandRejected) -> None:

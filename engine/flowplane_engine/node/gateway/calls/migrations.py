@@ -23,7 +23,12 @@ if TYPE_CHECKING:
 def apply_migration(partition: Partition, request: InstanceMigration) -> Done:
     """Migrate an instance."""
     partition.begin(
-        partition.engine.migrate_instance, request.key, request.target_key, request.element_ids, request.renewed
+        partition.engine.migrate_instance,
+        request.key,
+        request.target_key,
+        request.element_ids,
+        request.renewed,
+        is_finishing=True,
     )
     return Done()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
@@ -15,15 +15,13 @@ from flowplane_engine.core.tables.start_keys import FirstStart, make_fingerprint
 from flowplane_engine.core.variables.values import select
 from flowplane_engine.node.errors import KeyPassedOn
 from flowplane_engine.node.gateway.arguments import (
-    DEFAULT_TENANT,
     check_tenant,
     invalid_argument,
     limit_duration,
     read_variables,
 )
 from flowplane_engine.node.gateway.declaration import Timing, always, command
-from flowplane_engine.node.gateway.labels import add_labels, read_ends, read_labels
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages import AwaitedStart, InstanceResult, InstanceStart, StartedInstance
 from flowplane_engine.node.gateway.routing import (
     OfStart,
 )
@@ -42,46 +40,39 @@ if TYPE_CHECKING:
     from flowplane_engine.core.engine import FinishedInstance
     from flowplane_engine.node.partitions.partition import Partition
 
+_Started = TypeVar("_Started", bound=StartedInstance)
+
 DEFAULT_RESULT_TIMEOUT_MS: Final = 15_000
 # These are far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
 _MAX_TAGS: Final = 100
 _MAX_LABEL_LENGTH: Final = 1000
 
 
-def _classify_start(_partition: Partition, request: gateway.CreateProcessInstanceRequest) -> Hashable:
-    return classify_start(request.bpmnProcessId, request.processDefinitionKey, request.variables)
+def _classify_start(_partition: Partition, request: InstanceStart) -> Hashable:
+    return classify_start(request.process_id, request.process_key, request.variables)
 
 
-def _classify_start_with_result(
-    partition: Partition, request: gateway.CreateProcessInstanceWithResultRequest
-) -> Hashable:
-    return _classify_start(partition, request.request)
-
-
-def _read_timeout_ms(request: gateway.CreateProcessInstanceWithResultRequest) -> int:
-    if request.requestTimeout > 0:
-        return limit_duration(request.requestTimeout)
+def _read_timeout_ms(request: AwaitedStart) -> int:
+    if request.timeout_ms > 0:
+        return limit_duration(request.timeout_ms)
     return DEFAULT_RESULT_TIMEOUT_MS
 
 
 @command(
     "CreateProcessInstance",
-    gateway.CreateProcessInstanceRequest,
-    gateway.CreateProcessInstanceResponse,
+    InstanceStart,
+    StartedInstance,
     home=OfStart(),
     scope=Scope.WRITE_INSTANCES,
     kind=_classify_start,
     timing=Timing.DURATION,
     starts=always,
 )
-def create_instance(
-    partition: Partition, request: gateway.CreateProcessInstanceRequest
-) -> gateway.CreateProcessInstanceResponse | Reply[gateway.CreateProcessInstanceResponse]:
+def create_instance(partition: Partition, request: InstanceStart) -> StartedInstance | Reply[StartedInstance]:
     """Start an instance, or name the one that the same request has started."""
     arguments = _read_creation(request)
     first = _find_first(partition, request, arguments)
-    members = _describe_first(partition, first) if first else _start(partition, arguments)
-    response = add_labels(gateway.CreateProcessInstanceResponse(**members), arguments["tags"], arguments["business_id"])
+    response = _start(partition, StartedInstance, arguments, first)
     if first:
         return partition.hold(response, find_pending_of_start(partition.engine.state, first.instance_key))
     return response
@@ -89,40 +80,34 @@ def create_instance(
 
 @command(
     "CreateProcessInstanceWithResult",
-    gateway.CreateProcessInstanceWithResultRequest,
-    gateway.CreateProcessInstanceWithResultResponse,
+    AwaitedStart,
+    InstanceResult,
     home=OfStart(),
     scope=Scope.WRITE_INSTANCES,
-    kind=_classify_start_with_result,
+    kind=_classify_start,
     timing=Timing.COUNT,
     starts=always,
     waiting_ms=_read_timeout_ms,
 )
-def create_with_result(
-    partition: Partition, request: gateway.CreateProcessInstanceWithResultRequest
-) -> Reply[gateway.CreateProcessInstanceWithResultResponse]:
+def create_with_result(partition: Partition, request: AwaitedStart) -> Reply[InstanceResult]:
     """Start an instance, and respond with its variables once it has completed. A repeat waits for the first."""
-    arguments = _read_creation(request.request)
-    first = _find_first(partition, request.request, arguments)
+    arguments = _read_creation(request)
+    first = _find_first(partition, request, arguments)
     if first and not partition.engine.state.find_instance(first.instance_key):
         reason = (
             f"This Idempotency-Key has started the process instance {first.instance_key}, which has ended. "
             "Search its variables for the result."
         )
         raise CommandRejected(RejectionCode.ALREADY_EXISTS, reason)
-    members = _describe_first(partition, first) if first else _start(partition, arguments)
-    key = members["processInstanceKey"]
+    response = _start(partition, InstanceResult, arguments, first)
+    key = response.key
     timeout_ms = _read_timeout_ms(request)
     end = partition.ends.watch(key, timeout_ms / 1000, partial(_refuse_late_result, partition, key, timeout_ms))
-    response = gateway.CreateProcessInstanceWithResultResponse(**members)
-    add_labels(response, arguments["tags"], arguments["business_id"])
     ended: Reply[FinishedInstance] = Reply(end)
-    return ended.convert(partial(_add_result, response, frozenset(request.fetchVariables)))
+    return ended.convert(partial(_add_result, response, frozenset(request.variable_names)))
 
 
-def _add_result(
-    response: gateway.CreateProcessInstanceWithResultResponse, names: frozenset[str], end: FinishedInstance
-) -> gateway.CreateProcessInstanceWithResultResponse:
+def _add_result(response: InstanceResult, names: frozenset[str], end: FinishedInstance) -> InstanceResult:
     # Avoid a status that clients retry, because a retry would start another instance.
     if not end.is_completed:
         raise Refused(f"The process instance {end.key} was cancelled, so it has no result.", RpcStatus.ABORTED)
@@ -133,7 +118,7 @@ def _add_result(
             f"client can receive {MAX_RESPONSE_BYTES}. Name the variables that you need in fetchVariables.",
             RpcStatus.ABORTED,
         )
-    response.variables = variables.decode()
+    response.variables = variables
     return response
 
 
@@ -144,9 +129,7 @@ async def _refuse_late_result(partition: Partition, key: int, timeout_ms: int) -
     return Refused(message, RpcStatus.DEADLINE_EXCEEDED)
 
 
-def _find_first(
-    partition: Partition, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]
-) -> FirstStart | None:
+def _find_first(partition: Partition, request: InstanceStart, arguments: dict[str, Any]) -> FirstStart | None:
     """Find the start with the same idempotency key. This runs no command, so it also works during a shortage.
 
     Raises:
@@ -172,24 +155,19 @@ def _find_first(
     return first
 
 
-def _describe_first(partition: Partition, first: FirstStart) -> dict[str, Any]:
-    return _describe(*first, *partition.engine.state.catalogue.identify(first.process_key))
-
-
-def _start(partition: Partition, arguments: dict[str, Any]) -> dict[str, Any]:
-    instance = partition.begin(partition.engine.create_instance, **arguments)
-    process = instance.element.process
-    return _describe(instance.key, process.key, process.id, process.version)
-
-
-def _describe(key: int, process_key: int, process_id: str, version: int) -> dict[str, Any]:
-    return {
-        "processInstanceKey": key,
-        "processDefinitionKey": process_key,
-        "bpmnProcessId": process_id,
-        "version": version,
-        "tenantId": DEFAULT_TENANT,
-    }
+def _start(
+    partition: Partition, response_type: type[_Started], arguments: dict[str, Any], first: FirstStart | None
+) -> _Started:
+    """Start an instance and describe it, or describe the one that the `first` request has started."""
+    if first:
+        key, process_key = first
+        process_id, version = partition.engine.state.catalogue.identify(process_key)
+    else:
+        instance = partition.begin(partition.engine.create_instance, **arguments)
+        process = instance.element.process
+        key, process_key = instance.key, process.key
+        process_id, version = process.id, process.version
+    return response_type(key, process_key, process_id, version, arguments["tags"], arguments["business_id"])
 
 
 def _describe_progress(instance: ElementInstance | None) -> str:
@@ -204,34 +182,33 @@ def _describe_progress(instance: ElementInstance | None) -> str:
     return "It is still running."
 
 
-def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, Any]:
+def _read_creation(request: InstanceStart) -> dict[str, Any]:
     """Return the arguments for `Engine.create_instance`."""
-    check_tenant(request.tenantId)
-    if not request.bpmnProcessId and not request.processDefinitionKey:
+    check_tenant(request.tenant_id)
+    if not request.process_id and not request.process_key:
         raise invalid_argument("Name the process, by bpmnProcessId or processDefinitionKey.")
-    tags, business_id = read_labels(request)
-    _check_labels(tags, business_id)
+    tags = tuple(dict.fromkeys(request.tags))
+    if tags or request.business_id:
+        _check_labels(tags, request.business_id)
     arguments: dict[str, Any] = {
-        "process_id": request.bpmnProcessId,
+        "process_id": request.process_id,
         "version": request.version,
-        "process_key": request.processDefinitionKey,
+        "process_key": request.process_key,
         "variables": read_variables(request.variables),
-        "start_at": [instruction.elementId for instruction in request.startInstructions],
+        "start_at": list(request.start_at),
         "traceparent": TRACEPARENT.get(),
-        "business_id": business_id,
+        "business_id": request.business_id,
         "tags": tags,
-        "ends_after": read_ends(request),
+        "ends_after": tuple(dict.fromkeys(request.ends_after)),
     }
     if IDEMPOTENCY_KEY.get():
         arguments["fingerprint"] = _make_fingerprint(request, arguments, read_comparable)
     return arguments
 
 
-def _make_fingerprint(
-    request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any], decode: Callable[[bytes], object]
-) -> bytes:
+def _make_fingerprint(request: InstanceStart, arguments: dict[str, Any], decode: Callable[[bytes], object]) -> bytes:
     """The digest is stored, so a later release must describe a request in the same way."""
-    process = request.processDefinitionKey or (request.bpmnProcessId, max(request.version, 0))
+    process = request.process_key or (request.process_id, max(request.version, 0))
     content = decode(arguments["variables"]), arguments["business_id"], sorted(arguments["tags"])
     return make_fingerprint(IDEMPOTENCY_KEY.get(), (process, content, arguments["start_at"], arguments["ends_after"]))
 

@@ -43,7 +43,7 @@ from flowplane_engine.node.gateway.work_kinds import classify_job
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Hashable, Iterable, Mapping
+    from collections.abc import AsyncIterator, Iterable, Mapping
 
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.gateway.filters import Field, Row
@@ -99,18 +99,17 @@ def change_user_task(partition: Partition, request: UserTaskChange) -> Done | Re
         partition.host.find_common_format(),
         only_if_unassigned=request.only_if_unassigned,
         action=request.action,
+        is_finishing=True,
     )
     return reply_after_listeners(partition, change, Done())
 
 
-def _classify(partition: Partition, request: VariablesFor) -> Hashable:
-    return classify_job(partition, request.key)
-
-
-@command("CompleteUserTask", VariablesFor, Done, home=ByKey(), kind=_classify, timing=Timing.COUNT)
+@command("CompleteUserTask", VariablesFor, Done, home=ByKey(), kind=classify_job, timing=Timing.COUNT)
 def complete_user_task(partition: Partition, request: VariablesFor) -> Done | Reply[Done]:
     """Complete a task with its result."""
-    change = partition.begin(partition.engine.complete_user_task, request.key, request.variables, request.action)
+    change = partition.begin(
+        partition.engine.complete_user_task, request.key, request.variables, request.action, is_finishing=True
+    )
     return reply_after_listeners(partition, change, Done())
 
 
@@ -130,7 +129,7 @@ async def work_on_task(partition: Partition, request: WorkFor) -> Done:
         partition.check_leading()
         work = msgspec.structs.replace(work, variables=merge_result(partition.engine.state, request, form))
     max_format = partition.host.find_common_format()
-    await submit_change(partition, partition.engine.work_on_task, request.key, work, max_format)
+    await submit_change(partition, partition.engine.work_on_task, request.key, work, max_format, is_finishing=True)
     return Done()
 
 

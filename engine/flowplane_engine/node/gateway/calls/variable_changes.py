@@ -82,7 +82,9 @@ def _begin(partition: Partition, change: VariableChange) -> list[PendingChange |
     begun: list[PendingChange | None] = []
     try:
         for write in writes:
-            pending = partition.begin(engine.set_variables, *write, is_local=change.is_local, can_wait=can_wait)
+            pending = partition.begin(
+                engine.set_variables, *write, is_local=change.is_local, can_wait=can_wait, is_finishing=True
+            )
             begun.append(pending)
     finally:
         if begun and change.change_id:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.node.gateway.camunda7.commands import Migrate, Modify
-from flowplane_engine.node.gateway.camunda7.declaration import serves
+from flowplane_engine.node.gateway.camunda7.declaration import NO_CONTENT, serves
+from flowplane_engine.node.gateway.own_protocol import Found
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
@@ -13,14 +14,14 @@ if TYPE_CHECKING:
 
 
 @serves(Modify)
-def modify(partition: Partition, call: Camunda7Call, command: Modify) -> bytes:
+def modify(partition: Partition, call: Camunda7Call, command: Modify) -> Found:
     """Follow a client's instructions."""
     partition.begin(partition.engine.follow_instructions, call.key, command.instructions)
-    return b""
+    return NO_CONTENT
 
 
 @serves(Migrate)
-def migrate(partition: Partition, call: Camunda7Call, command: Migrate) -> bytes:
+def migrate(partition: Partition, call: Camunda7Call, command: Migrate) -> Found:
     """Migrate one instance, or only check that it can."""
-    partition.begin(partition.engine.migrate_by_plan, call.key, command.plan, call.variables)
-    return b""
+    partition.begin(partition.engine.migrate_by_plan, call.key, command.plan, call.variables, is_finishing=True)
+    return NO_CONTENT

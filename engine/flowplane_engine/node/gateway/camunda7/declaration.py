@@ -8,10 +8,11 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
 from flowplane_engine.node.gateway.camunda7.commands import Command
+from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.node.partitions.partition import Partition
 
 _Command = TypeVar("_Command", bound=Command)
-_Handler: TypeAlias = Callable[[Partition, Camunda7Call, _Command], bytes | Awaitable[bytes]]
+_Handler: TypeAlias = Callable[[Partition, Camunda7Call, _Command], Found | Awaitable[Found]]
 
 
 class Served(NamedTuple):
@@ -22,6 +23,8 @@ class Served(NamedTuple):
     kind: Callable[[Camunda7Call], Hashable] | None
 
 
+# The result of a command whose success is all that its client learns.
+NO_CONTENT: Final = Found(b"")
 SERVED: Final[dict[type[Command], Served]] = {}
 
 
@@ -30,7 +33,8 @@ def serves(
 ) -> Callable[[_Handler[_Command]], _Handler[_Command]]:
     """Declare a handler, which returns its command's encoded result.
 
-    As in `node.gateway.declaration`, a plain function runs at once, and a coroutine function waits for the disk itself.
+    As in `node.gateway.declaration`, a plain function runs at once, and may return a reply that waits for the disk.
+    A coroutine function waits for the disk itself.
     """
 
     def declare(handler: _Handler[_Command]) -> _Handler[_Command]:

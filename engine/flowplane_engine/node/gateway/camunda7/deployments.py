@@ -22,6 +22,7 @@ from flowplane_engine.node.gateway.camunda7.commands import (
 )
 from flowplane_engine.node.gateway.camunda7.declaration import serves
 from flowplane_engine.node.gateway.camunda7.forms import read_form
+from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
@@ -30,14 +31,14 @@ if TYPE_CHECKING:
 
 
 @serves(ReadTenant)
-def read_tenant(partition: Partition, _call: Camunda7Call, _command: ReadTenant) -> bytes:
+def read_tenant(partition: Partition, _call: Camunda7Call, _command: ReadTenant) -> Found:
     """Return the cluster's tenant id."""
     state = partition.engine.state
-    return state.controls.tenant_id.encode()
+    return Found(state.controls.tenant_id.encode())
 
 
 @serves(ReadDeployment)
-def read_deployment(partition: Partition, call: Camunda7Call, command: ReadDeployment) -> bytes:
+def read_deployment(partition: Partition, call: Camunda7Call, command: ReadDeployment) -> Found:
     """Return `DeploymentContents`."""
     state = partition.engine.state
     key = call.key
@@ -53,32 +54,32 @@ def read_deployment(partition: Partition, call: Camunda7Call, command: ReadDeplo
             versions = tuple(it for it in file.versions if it in state.catalogue.deployed)
             files[f"{key}-{number}"] = replace(file, versions=versions)
     exclusive = {it: state.catalogue.deployed[it][0][0] for it in list_exclusive(state, record)}
-    return msgspec.msgpack.encode(DeploymentContents(files, exclusive))
+    return Found(msgspec.msgpack.encode(DeploymentContents(files, exclusive)))
 
 
 @serves(ReadModelFile)
-def read_model_file(partition: Partition, call: Camunda7Call, _command: ReadModelFile) -> bytes:
+def read_model_file(partition: Partition, call: Camunda7Call, _command: ReadModelFile) -> Found:
     """Return the file of a process, a DMN file or a form."""
     state = partition.engine.state
     if call.key not in state.catalogue.deployed:
         raise CommandRejected(RejectionCode.NOT_FOUND, "The file has just been deleted.")
     if resource := state.resources.by_key.get(call.key):
-        return resource.content
-    return state.processes.read_row(call.key).xml
+        return Found(resource.content)
+    return Found(state.processes.read_row(call.key).xml)
 
 
 @serves(FindProcess)
-def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess) -> bytes:
+def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess) -> Found:
     """Return a `FoundProcess`."""
     process = partition.engine.find_process(command.process_id, command.process_key)
     start_id = process.root.start.id if process.root.start else ""
     found = FoundProcess(process.key, process.id, process.resource_name, process.xml, start_id)
-    return msgspec.msgpack.encode(found)
+    return Found(msgspec.msgpack.encode(found))
 
 
 @serves(ReadStartVariables)
-def read_start_variables(partition: Partition, _call: Camunda7Call, command: ReadStartVariables) -> bytes:
+def read_start_variables(partition: Partition, _call: Camunda7Call, command: ReadStartVariables) -> Found:
     """Return the fields of a generated start form as variables."""
     start = partition.engine.find_process("", command.process_key).root.start
     variables, types = read_form(start, NO_VARIABLES, partition.read_ms())
-    return msgspec.json.encode(write_variables(select(variables, command.names), types))
+    return Found(msgspec.json.encode(write_variables(select(variables, command.names), types)))

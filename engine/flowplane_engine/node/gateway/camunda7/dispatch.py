@@ -12,7 +12,6 @@ from flowplane_engine.node.gateway.camunda7.declaration import SERVED
 from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.node.gateway.work_kinds import classify_job
 from flowplane_engine.support.packages import import_modules
-from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Hashable
@@ -28,7 +27,7 @@ def classify(partition: Partition, call: Camunda7Call) -> Hashable:
     """Return the call's kind of work."""
     command_type = type(call.command)
     kind = SERVED[command_type].kind
-    return command_type, classify_job(partition, call.key) if kind is None else kind(call)
+    return command_type, classify_job(partition, call) if kind is None else kind(call)
 
 
 def waits(call: Camunda7Call) -> bool:
@@ -38,7 +37,4 @@ def waits(call: Camunda7Call) -> bool:
 
 def run_call(partition: Partition, call: Camunda7Call) -> Found | Awaitable[Found]:
     """Return the result of the call's command, which must be awaited if its handler `waits`."""
-    result = SERVED[type(call.command)].handler(partition, call, call.command)
-    if isinstance(result, bytes):
-        return Found(result)
-    return Reply(result).convert(Found)
+    return SERVED[type(call.command)].handler(partition, call, call.command)

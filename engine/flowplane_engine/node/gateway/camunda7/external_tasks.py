@@ -21,8 +21,9 @@ from flowplane_engine.node.gateway.camunda7.commands import (
     ReadQueues,
     Report,
 )
-from flowplane_engine.node.gateway.camunda7.declaration import serves
+from flowplane_engine.node.gateway.camunda7.declaration import NO_CONTENT, serves
 from flowplane_engine.node.gateway.camunda7.instances import read_business_key
+from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.node.partitions.waiters import JobRequest
 from flowplane_engine.protocol.camunda7.names import write_moment
 from flowplane_engine.protocol.camunda7.variables import write_variables
@@ -45,16 +46,16 @@ def make_request(fetch: Fetch, wait_ms: int = 0) -> JobRequest[LockedTask]:
 
 
 @serves(Fetch)
-async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> bytes:
+async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> Found:
     """Lock the tasks that are ready now."""
-    return msgspec.msgpack.encode(await partition.jobs.poll(make_request(command)))
+    return Found(msgspec.msgpack.encode(await partition.jobs.poll(make_request(command))))
 
 
 @serves(ReadQueues)
-def read_queues(partition: Partition, _call: Camunda7Call, command: ReadQueues) -> bytes:
+def read_queues(partition: Partition, _call: Camunda7Call, command: ReadQueues) -> Found:
     """Describe the ready tasks to a node of another cell, which has no replica of this partition."""
     state = partition.engine.state
-    return msgspec.msgpack.encode(list_heads(state, command, partition.read_ms()))
+    return Found(msgspec.msgpack.encode(list_heads(state, command, partition.read_ms())))
 
 
 def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHead]:
@@ -73,34 +74,34 @@ def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHea
 
 
 @serves(Lock)
-async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> bytes:
+async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> Found:
     """Lock a task, or renew the lock that its worker has."""
     async with partition.reading() as state:
         job = find_external_task(state, call.key)
     if job.is_active:
         work = ExternalWork(ExternalAction.EXTEND, command.worker, duration_ms=command.lock_ms)
-        await partition.submit(partition.engine.work_on_external_task, call.key, work)
-        return b""
+        await partition.submit(partition.engine.work_on_external_task, call.key, work, is_finishing=True)
+        return NO_CONTENT
     fetch = Fetch(job.type, command.worker, command.lock_ms, 1, frozenset(), keys=(call.key,))
     if not await partition.jobs.poll(make_request(fetch)):
         causes = "an incident, the wait after a failure, a suspension, a paused process or a limit of its topic"
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The external task {call.key} is blocked by {causes}.")
-    return b""
+    return NO_CONTENT
 
 
 @serves(Report)
-def report(partition: Partition, call: Camunda7Call, command: Report) -> bytes:
+def report(partition: Partition, call: Camunda7Call, command: Report) -> Found:
     """Complete, fail or otherwise change a task."""
-    partition.begin(partition.engine.work_on_external_task, call.key, command.work)
-    return b""
+    partition.begin(partition.engine.work_on_external_task, call.key, command.work, is_finishing=True)
+    return NO_CONTENT
 
 
 @serves(ReadErrorDetails)
-def read_error_details(partition: Partition, call: Camunda7Call, _command: ReadErrorDetails) -> bytes:
+def read_error_details(partition: Partition, call: Camunda7Call, _command: ReadErrorDetails) -> Found:
     """Return the details as plain text."""
     state = partition.engine.state
     _, details = find_external_task(state, call.key).failure or ("", "")
-    return details.encode()
+    return Found(details.encode())
 
 
 def _measure(task: LockedTask) -> int:

@@ -13,7 +13,7 @@ from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
 from flowplane_engine.languages.variable_json import NO_VARIABLES
-from flowplane_engine.node.gateway.calls.pending_changes import submit_change
+from flowplane_engine.node.gateway.calls.pending_changes import reply_after_listeners, wait_for_listeners
 from flowplane_engine.node.gateway.camunda7.commands import (
     CancelWithoutListeners,
     CompleteTask,
@@ -23,18 +23,24 @@ from flowplane_engine.node.gateway.camunda7.commands import (
     Start,
     WriteVariables,
 )
-from flowplane_engine.node.gateway.camunda7.declaration import serves
+from flowplane_engine.node.gateway.camunda7.declaration import NO_CONTENT, serves
 from flowplane_engine.node.gateway.camunda7.forms import read_form, submit_form
+from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.node.gateway.work_kinds import classify_start
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.variables import write_output, write_variables
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
+    from flowplane_engine.core.engine import Engine
+    from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.dmn.evaluation import Evaluation
+    from flowplane_engine.languages.dmn.model import Decision
     from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
     from flowplane_engine.node.partitions.partition import Partition
     from flowplane_engine.protocol.types import Json
@@ -82,7 +88,7 @@ def _classify_start(call: Camunda7Call) -> Hashable:
 
 
 @serves(Start, _classify_start)
-def start(partition: Partition, call: Camunda7Call, command: Start) -> bytes:
+def start(partition: Partition, call: Camunda7Call, command: Start) -> Found:
     """Start an instance, and describe it as it is when it first waits."""
     engine = partition.engine
     traceparent = TRACEPARENT.get()
@@ -116,15 +122,14 @@ def start(partition: Partition, call: Camunda7Call, command: Start) -> bytes:
     if command.is_from_form:
         event = engine.find_process(command.process_id, command.process_key).root.start
         given = submit_form(event, NO_VARIABLES, given, partition.read_ms())
-    return partition.begin(start_and_describe, given)
+    return Found(partition.begin(start_and_describe, given))
 
 
 @serves(Deliver)
-async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) -> bytes:
+def deliver(partition: Partition, call: Camunda7Call, command: Deliver) -> Reply[Found]:
     """Give a message to a subscription, and describe the execution that has received it."""
     engine = partition.engine
 
-    # A node admits a command by its name while memory is short (`node.partitions.finishing_commands`).
     def deliver_message(variables: bytes) -> bytes | None:
         subscription = engine.state.find_wait(call.key)
         if subscription is None:
@@ -137,71 +142,90 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
             described["variables"] = write_variables(instance.variables, instance.types)
         return msgspec.json.encode(described)
 
-    execution = await partition.submit(deliver_message, call.variables)
+    return partition.submit(deliver_message, call.variables, is_finishing=True).convert(_require_execution)
+
+
+def _require_execution(execution: bytes | None) -> Found:
     if execution is None:
         reason = "The message's variables do not fit into its receiver, which now has an incident."
         raise Refused(reason, RpcStatus.FAILED_PRECONDITION)
-    return execution
+    return Found(execution)
 
 
 @serves(ReadVariables)
-async def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> bytes:
+def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> Found:
     """Return variables by their names."""
-    scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    scope = _find_scope(partition.engine.state, call.key, of_task=command.of_task)
     if command.needs_lock and not _has_locked_task(scope):
         reason = f"No task in {call.key} is locked, so reading its files needs the scope instances:read."
         raise Refused(reason, RpcStatus.PERMISSION_DENIED)
-    async with partition.reading():
-        types = visible_types(scope)
-        if command.of_form:
-            variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms())
-            types |= of_defaults
-        elif command.is_local and not command.of_task and not _is_scope(scope):
-            variables = NO_VARIABLES
-        elif command.is_local:
-            variables = scope.variables
-        else:
-            variables = visible_json(scope)
-        selected = select(variables, command.names)
-        if command.is_raw:
-            return selected
-        return msgspec.json.encode(write_variables(selected, types, deserializes=command.deserializes))
+    types = visible_types(scope)
+    if command.of_form:
+        variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms())
+        types |= of_defaults
+    elif command.is_local and not command.of_task and not _is_scope(scope):
+        variables = NO_VARIABLES
+    elif command.is_local:
+        variables = scope.variables
+    else:
+        variables = visible_json(scope)
+    selected = select(variables, command.names)
+    if command.is_raw:
+        return Found(selected)
+    return Found(msgspec.json.encode(write_variables(selected, types, deserializes=command.deserializes)))
 
 
 @serves(WriteVariables)
-async def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariables) -> bytes:
+def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariables) -> Found | Reply[Found]:
     """Write variables."""
-    scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    engine = partition.engine
+    scope = _find_scope(engine.state, call.key, of_task=command.of_task)
     if command.is_local and not command.of_task and not _is_scope(scope):
         reason = f"The execution {call.key} is a parallel path, which has no local variables in this engine."
         advice = f"Give {scope.element.label} an input parameter to make it a scope, or set the instance's variables."
         raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} {advice}")
-    await submit_change(partition, partition.engine.set_variables, scope.key, call.variables, is_local=command.is_local)
-    return b""
+    change = partition.begin(
+        engine.set_variables, scope.key, call.variables, is_local=command.is_local, is_finishing=True
+    )
+    return reply_after_listeners(partition, change, NO_CONTENT)
 
 
 @serves(CompleteTask)
-async def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTask) -> bytes:
+def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTask) -> Found | Reply[Found]:
     """Complete a user task, and return its instance's variables if the command asks for them."""
-    scope = await _find_scope(partition, call.key, of_task=True)
+    engine = partition.engine
+    scope = _find_scope(engine.state, call.key, of_task=True)
     instance = scope.process_instance
     variables = call.variables
     if command.is_from_form:
         variables = submit_form(scope.element, visible_json(scope), variables, partition.read_ms())
-    await submit_change(partition, partition.engine.complete_user_task, call.key, variables)
+    change = partition.begin(engine.complete_user_task, call.key, variables, is_finishing=True)
     if not command.returns_variables:
-        return b""
+        return reply_after_listeners(partition, change, NO_CONTENT)
+    if change is None:
+        return _describe_variables(engine.state, instance)
+    return Reply(_describe_after_listeners(partition, engine, change, instance))
+
+
+async def _describe_after_listeners(
+    partition: Partition, engine: Engine, change: PendingChange, instance: ElementInstance
+) -> Found:
+    await wait_for_listeners(partition, engine, change)
     async with partition.reading() as state:
-        # The instance may have been paged out and loaded again while the task's listeners ran.
-        instance = state.find_instance(instance.key) or instance
-        return msgspec.json.encode(write_variables(instance.variables, instance.types))
+        return _describe_variables(state, instance)
+
+
+def _describe_variables(state: State, instance: ElementInstance) -> Found:
+    # The instance may have been paged out and loaded again while the task's listeners ran.
+    instance = state.find_instance(instance.key) or instance
+    return Found(msgspec.json.encode(write_variables(instance.variables, instance.types)))
 
 
 @serves(CancelWithoutListeners)
-def cancel_without_listeners(partition: Partition, call: Camunda7Call, _command: object) -> bytes:
+def cancel_without_listeners(partition: Partition, call: Camunda7Call, _command: object) -> Found:
     """Cancel an instance."""
-    partition.begin(partition.engine.cancel_instance, call.key, True)
-    return b""
+    partition.begin(partition.engine.cancel_instance, call.key, True, is_finishing=True)
+    return NO_CONTENT
 
 
 def _classify_evaluation(call: Camunda7Call) -> Hashable:
@@ -209,15 +233,20 @@ def _classify_evaluation(call: Camunda7Call) -> Hashable:
 
 
 @serves(Evaluate, _classify_evaluation)
-async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) -> bytes:
+def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) -> Reply[Found]:
     """Return a decision's result, as a list with the outputs of each matching rule."""
-    _, evaluation, _ = await partition.submit(
-        partition.engine.evaluate_decision, command.decision_id, command.decision_key, call.variables
+    evaluated = partition.submit(
+        partition.engine.evaluate_decision, command.decision_id, command.decision_key, call.variables, is_finishing=True
     )
+    return evaluated.convert(_describe_evaluation)
+
+
+def _describe_evaluation(evaluated: tuple[Decision, Evaluation, int]) -> Found:
+    _, evaluation, _ = evaluated
     if evaluation.failure:
         raise Refused(evaluation.failure, RpcStatus.INTERNAL)
     rows = [{name: write_output(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
-    return msgspec.json.encode(rows)
+    return Found(msgspec.json.encode(rows))
 
 
 def _has_locked_task(scope: ElementInstance) -> bool:
@@ -230,10 +259,7 @@ def _is_scope(instance: ElementInstance) -> bool:
     return settings is None or settings.is_scope or instance.is_process_instance
 
 
-async def _find_scope(partition: Partition, key: int, *, of_task: bool) -> ElementInstance:
-    """This pauses only before it raises, so no other command comes between the lookup and its use."""
-    partition.check_leading()
-    state = partition.engine.state
+def _find_scope(state: State, key: int, *, of_task: bool) -> ElementInstance:
     state.pages.load(key)
     if of_task and key in state.user_tasks:
         return state.user_tasks[key].owner
@@ -244,7 +270,5 @@ async def _find_scope(partition: Partition, key: int, *, of_task: bool) -> Eleme
         if parent is not None and parent.child_count == 1 and not _is_scope(instance):
             return parent
         return instance
-    # A deposed leader would not know the latest instances.
-    await partition.wait_for_disk()
     noun = "open task" if of_task else "running process instance or execution"
     raise CommandRejected(RejectionCode.NOT_FOUND, f"No {noun} has the id {key}: it may have ended.")

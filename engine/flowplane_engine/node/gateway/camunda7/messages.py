@@ -11,6 +11,7 @@ from flowplane_engine.core.records.requests import DeliverToInstance
 from flowplane_engine.node.gateway.camunda7.commands import CheckReceivers, ReadRunning, SendToAll
 from flowplane_engine.node.gateway.camunda7.declaration import serves
 from flowplane_engine.node.gateway.camunda7.instances import describe_execution, describe_instance
+from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
 
 @serves(CheckReceivers)
-def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckReceivers) -> bytes:
+def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckReceivers) -> Found:
     """Return each waiting execution after its instance's key, or refuse if one could not take the message."""
     executions = []
     state = partition.engine.state
@@ -28,24 +29,24 @@ def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckRec
         for subscription in list_receivers(state, DeliverToInstance(key, subscription_keys, command.message)):
             check_receiver(state, subscription, command.message.variables)
             executions.append((key, describe_execution(state, subscription.owner)))
-    return msgspec.json.encode(executions)
+    return Found(msgspec.json.encode(executions))
 
 
 @serves(SendToAll)
-def send(partition: Partition, _call: Camunda7Call, command: SendToAll) -> bytes:
+def send(partition: Partition, _call: Camunda7Call, command: SendToAll) -> Found:
     """Return the started instances."""
     engine = partition.engine
 
-    # A node admits a command by its name while memory is short, and counts the bytes among its arguments.
+    # A node counts the bytes among a command's arguments.
     def deliver_message(_variables: bytes) -> bytes:
         started = engine.send_to_all(command.message, command.receivers, command.process_ids)
         return msgspec.json.encode([describe_instance(engine.state, it, command.returns_variables) for it in started])
 
-    return partition.begin(deliver_message, command.message.variables)
+    return Found(partition.begin(deliver_message, command.message.variables, is_finishing=True))
 
 
 @serves(ReadRunning)
-def read_running(partition: Partition, _call: Camunda7Call, command: ReadRunning) -> bytes:
+def read_running(partition: Partition, _call: Camunda7Call, command: ReadRunning) -> Found:
     """Return an object for each instance that still runs, with its variables if the command asks for them."""
     running: dict[int, Json] = {}
     state = partition.engine.state
@@ -53,4 +54,4 @@ def read_running(partition: Partition, _call: Camunda7Call, command: ReadRunning
         running[instance.key] = {}
         if command.returns_variables:
             running[instance.key] = write_variables(instance.variables, instance.types)
-    return msgspec.json.encode(running)
+    return Found(msgspec.json.encode(running))

@@ -11,15 +11,19 @@ from flowplane_engine.core.imports.staging import Tree, TreeAction
 from flowplane_engine.core.records.import_rows import ImportStatus, TreeEntry, TreeState
 
 
-class _Command(msgspec.Struct, tag=True):
-    pass
+class Command(msgspec.Struct, tag=True):
+    """Its class's name travels with it, so that name never changes."""
 
 
-class ReadStatus(_Command):
+class Decision(Command):
+    """A command of which all partitions must learn."""
+
+
+class ReadStatus(Command):
     """Asks for the `ImportStatus`, which may be null."""
 
 
-class ReadProgress(_Command):
+class ReadProgress(Command):
     """Asks for a `Progress`."""
 
 
@@ -33,7 +37,7 @@ class Progress(msgspec.Struct):
     version_keys: list[int]
 
 
-class ListTrees(_Command):
+class ListTrees(Command):
     """Asks for the next entries in the order of their ids, as `Entries`."""
 
     state: TreeState | None
@@ -44,55 +48,50 @@ class ListTrees(_Command):
 Entries: TypeAlias = list[tuple[str, TreeEntry]]
 
 
-class Open(_Command):
+class Open(Decision):
     """Begins an import."""
 
     source: bytes
     partitions: int
 
 
-class Deploy(_Command):
+class Deploy(Decision):
     """Imports a deployment, and returns a list of `FileOutcome`."""
 
     deployment: SourceDeployment
     is_dry_run: bool
 
 
-class Stage(_Command):
+class Stage(Command):
     """Stages trees, and returns a list of `Outcome`."""
 
     trees: list[Tree]
 
 
-class ChangeTrees(_Command):
+class ChangeTrees(Command):
     """Decides where trees run, and returns a list of `Outcome`."""
 
     action: TreeAction
     ids: list[str]
 
 
-class Settle(_Command):
+class Settle(Command):
     """Releases or discards staged trees for a few seconds."""
 
 
-class Commit(_Command):
+class Commit(Decision):
     """Decides for the cluster."""
 
     timers: list[StartTimer]
 
 
-class Abort(_Command):
+class Abort(Decision):
     """Decides for the source."""
 
 
-class Finish(_Command):
+class Finish(Decision):
     """Ends the time for withdrawals."""
 
 
-class Close(_Command):
+class Close(Decision):
     """Forgets the import."""
-
-
-# All partitions must learn of these.
-Decision: TypeAlias = Open | Deploy | Commit | Abort | Finish | Close
-Command: TypeAlias = Decision | ReadStatus | ReadProgress | ListTrees | Stage | ChangeTrees | Settle
