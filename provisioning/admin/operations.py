@@ -20,10 +20,10 @@ from django.utils.timesince import timesince
 
 from provisioning import selectors, services
 from provisioning.admin import status
-from provisioning.domain.enums import OperationKind
 from provisioning.domain.placement import format_minute
 from provisioning.models import Operation, OperationStep
 from provisioning.monitoring.operator_alerts import unfinished
+from provisioning.policy.kinds import declaration_of
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.lists import RecentValuesFilter
@@ -116,7 +116,7 @@ class OperationAdmin(OperatorAdmin):
     def cancel(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Ask for confirmation, then cancel the operation."""
         row = get_object_or_404(Operation, pk=object_id)
-        is_creation = row.kind == OperationKind.CREATE
+        is_creation = declaration_of(row.kind).creates_cluster
         effect = "is permanently deleted" if is_creation else "returns to its state from before this change"
         return self.confirm(
             request,

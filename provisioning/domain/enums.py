@@ -298,19 +298,9 @@ STEP_TITLES: dict[StepKind, str] = {
 
 # These stored values are part of the API, but people read other words for them.
 _LABELS: dict[str, str] = {
-    OperationKind.UNDO_DELETION: "Undo deletion",
-    OperationKind.SET_ARCHIVE: "Set point-in-time recovery",
-    OperationKind.CONTINUE: "Continue without the lost data",
-    OperationKind.STOP_FORMER: "Stop former engine",
-    OperationKind.DELETE_FORMER: "Delete old data",
     OperationState.PENDING: "Queued",
     OperationState.RUNNING: "In progress",
     OperationState.SUCCEEDED: "Completed",
-    StepKind.AWAIT_HEALTHY: "Wait until healthy",
-    StepKind.ROLLING_RESTART: "Rolling restart",
-    StepKind.RETIRE_NODES: "Retire nodes",
-    StepKind.DISCARD_PREVIOUS: "Delete rollback data",
-    StepKind.FINISH_DELETION: "Finish deletion",
     StepState.DONE: "Completed",
     BackupReason.MANUAL: "Manual",
     BackupState.PENDING: "In progress",

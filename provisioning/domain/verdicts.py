@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from provisioning.domain.enums import OperationState, StepKind
+from provisioning.domain.steps import STEPS
 
 
 class Verdict(StrEnum):
@@ -27,57 +28,11 @@ class Baseline:
     p95: float
 
 
-# Used until there is enough history. These are generous estimates for a machine with two busy cores. The network limits
-# an image pull, and the amount of data limits a node's start.
-PRIORS: dict[StepKind, Baseline] = {
-    StepKind.PREPARE_RELEASE: Baseline(median=40.0, p95=180.0),
-    StepKind.START_ENGINE: Baseline(median=1.0, p95=5.0),
-    StepKind.AWAIT_HEALTHY: Baseline(median=1.0, p95=30.0),
-    StepKind.STOP_ENGINE: Baseline(median=1.0, p95=10.0),
-    StepKind.TAKE_BACKUP: Baseline(median=3.0, p95=60.0),
-    StepKind.RESTORE_DATA: Baseline(median=10.0, p95=120.0),
-    StepKind.ROLLING_RESTART: Baseline(median=40.0, p95=180.0),
-    StepKind.RESCALE: Baseline(median=5.0, p95=60.0),
-    StepKind.RETIRE_NODES: Baseline(median=4.0, p95=15.0),
-    StepKind.REBALANCE: Baseline(median=0.5, p95=5.0),
-    StepKind.DISCARD_PREVIOUS: Baseline(median=0.5, p95=5.0),
-    StepKind.REMOVE: Baseline(median=2.0, p95=10.0),
-    StepKind.FINISH_DELETION: Baseline(median=0.5, p95=5.0),
-    StepKind.STOP_FORMER: Baseline(median=5.0, p95=35.0),
-    StepKind.DELETE_FORMER: Baseline(median=2.0, p95=30.0),
-    StepKind.CHECK_TARGET: Baseline(median=0.5, p95=30.0),
-    StepKind.FENCE: Baseline(median=30.0, p95=45.0),
-    StepKind.COPY_BACKUPS: Baseline(median=2.0, p95=600.0),
-    StepKind.START_TARGET: Baseline(median=10.0, p95=180.0),
-    StepKind.FREEZE: Baseline(median=1.0, p95=10.0),
-    StepKind.FINAL_BACKUP: Baseline(median=3.0, p95=30.0),
-    StepKind.CATCH_UP: Baseline(median=4.0, p95=30.0),
-    StepKind.SWITCH_REGION: Baseline(median=0.5, p95=5.0),
-    StepKind.UNFREEZE: Baseline(median=1.0, p95=10.0),
-    StepKind.CONTINUE: Baseline(median=10.0, p95=120.0),
-    StepKind.DELIVER_REVOCATION: Baseline(median=1.0, p95=10.0),
-    StepKind.EXPAND_DISK: Baseline(median=5.0, p95=180.0),
-    StepKind.RESTART_HUNG: Baseline(median=35.0, p95=60.0),
-    StepKind.REPAIR_DRIFT: Baseline(median=0.5, p95=5.0),
-}
+# Used until there is enough history.
+PRIORS = {kind: Baseline(*step.usual_seconds) for kind, step in STEPS.items() if step.usual_seconds}
 
 # With fewer samples than this, the priors are more reliable.
 MIN_HISTORY = 5
-
-# These steps repeat their action until they complete, so many attempts do not indicate a problem.
-REPEATING_STEPS = frozenset(
-    {
-        StepKind.ROLLING_RESTART,
-        StepKind.RETIRE_NODES,
-        StepKind.DISCARD_PREVIOUS,
-        StepKind.REMOVE,
-        StepKind.STOP_FORMER,
-        StepKind.DELETE_FORMER,
-        StepKind.FREEZE,
-        StepKind.UNFREEZE,
-        StepKind.CONTINUE,
-    }
-)
 
 # A step is stuck, rather than slow, after this multiple of its 95th percentile.
 STUCK_FACTOR = 4.0
@@ -85,7 +40,7 @@ STUCK_FACTOR = 4.0
 
 def baseline_of(step: StepKind, history_seconds: Sequence[float]) -> Baseline | None:
     """Return the baseline from the history, or the prior. None for a step that only waits for a date."""
-    if step is StepKind.UNDO_WINDOW:
+    if step not in PRIORS:
         return None
     if len(history_seconds) < MIN_HISTORY:
         return PRIORS[step]
@@ -107,7 +62,7 @@ def evaluate(
     Args:
         step_seconds: how long the current step has been running.
         error_code: the code of the failure, or of the current step's last error; "" if there is none.
-        attempts: how often the current step was started; 0 for `REPEATING_STEPS`.
+        attempts: how often the current step was started; 0 for a step that repeats its action.
         can_free_capacity: the organization runs other clusters in the region, and could suspend one.
     """
     if state in (OperationState.SUCCEEDED, OperationState.CANCELLED):

@@ -12,6 +12,7 @@ from django.db.models.functions import Now
 from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
     OPEN_STATES,
+    STEP_TITLES,
     OperationKind,
     OperationState,
     StepKind,
@@ -20,7 +21,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.models.choices import choices_of
 from provisioning.models.clusters import Cluster
-from provisioning.policy.kinds import SIDE_KINDS
+from provisioning.policy.kinds import SIDE_KINDS, title_of_kind
 from tenants.models import OwnedByOrganization
 
 _IS_OPEN = Q(state__in=[state.value for state in OPEN_STATES])
@@ -30,12 +31,12 @@ IS_SIDE_OPERATION = Q(kind__in=[kind.value for kind in SIDE_KINDS])
 
 def list_operation_kinds() -> list[tuple[str, str]]:
     """Return the choices of `Operation.kind`. Migrations name this function, so a new kind needs no migration."""
-    return choices_of(OperationKind)
+    return [(kind.value, title_of_kind(kind)) for kind in OperationKind]
 
 
 def list_step_kinds() -> list[tuple[str, str]]:
     """Return the choices of a field that holds a step. A new step needs no migration either."""
-    return choices_of(StepKind)
+    return [(kind.value, STEP_TITLES[kind]) for kind in StepKind]
 
 
 class Operation(OwnedByOrganization):
@@ -80,7 +81,7 @@ class Operation(OwnedByOrganization):
         ]
 
     def __str__(self) -> str:
-        return f"{label_of(self.kind)}: {self.cluster}"
+        return f"{title_of_kind(self.kind)}: {self.cluster}"
 
     @property
     def deadline(self) -> Deadline:
@@ -109,4 +110,4 @@ class OperationStep(OwnedByOrganization):
         ]
 
     def __str__(self) -> str:
-        return label_of(self.kind)
+        return STEP_TITLES.get(StepKind(self.kind)) or label_of(self.kind)

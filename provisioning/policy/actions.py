@@ -41,6 +41,7 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.cells import growth_refusal, unrecorded_cell, unrequested_removal
+from provisioning.policy.declaration import RollbackData
 from provisioning.policy.kinds import declaration_of
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
@@ -117,8 +118,7 @@ class Reconciliation:
 
 def waiting_reason(situation: Situation) -> str:
     """Return why an accepted change would not be carried out now, or "" if it would."""
-    # A recovery does not need the region.
-    if situation.operation is OperationKind.RECOVER and situation.region.is_lost:
+    if declaration_of(situation.operation).despite_lost_region and situation.region.is_lost:
         situation = replace(situation, region=RegionStatus())
     region = situation.region
     if refusal := maintenance_refusal(situation):
@@ -193,9 +193,10 @@ def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leavi
         return False
     if is_leaving:
         return True
-    if known.observed.may_lack_isolation and declaration_of(operation).places_engine:
+    declared = declaration_of(operation)
+    if known.observed.may_lack_isolation and declared.places_engine:
         return False
-    return isinstance(error, RepairLimitReached) or (operation is OperationKind.MOVE and isinstance(error, Permanent))
+    return isinstance(error, RepairLimitReached) or (declared.is_planned_move and isinstance(error, Permanent))
 
 
 def has_known_fault(known: Reconciliation) -> bool:
@@ -399,14 +400,9 @@ def _lasting_fault(known: Reconciliation) -> Permanent | None:
 
 
 def rollback_discards_work(kind: OperationKind | None, *, nodes: int) -> bool:
-    """Return whether a rollback returns to a copy of the data, which lacks the work since the engine's restart.
-
-    A restore keeps such a copy, and so does the upgrade of a single node. After any other change of release, the
-    previous release continues on the same data.
-    """
-    if kind is OperationKind.UPGRADE:
-        return nodes == 1
-    return kind is OperationKind.RESTORE_BACKUP
+    """Return whether a rollback returns to a copy of the data, which lacks the work since the engine's restart."""
+    data = declaration_of(kind).rollback_data
+    return data is RollbackData.COPY or (data is RollbackData.COPY_ON_SINGLE_NODE and nodes == 1)
 
 
 def rollout_error(known: Reconciliation, reason: str) -> Permanent:

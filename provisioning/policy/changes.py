@@ -9,16 +9,16 @@ from provisioning.domain.enums import OperationKind
 from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Deletion, Situation
-from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
+    OperationInProgress,
     ScopesNotSupported,
     SuspendedByOperator,
     TemporaryCluster,
     Unmanaged,
 )
 from provisioning.policy.declaration import Declaration, Rank
-from provisioning.policy.kinds import declaration_of
+from provisioning.policy.kinds import declaration_of, title_of_kind
 from provisioning.policy.needs import health_refusal
 from provisioning.policy.ranks import rank_refusal
 from tenants.roles import Permission
@@ -81,9 +81,9 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     downgrade, that depends on the requested `release`.
     """
     refusal = _excluded(change, situation) or FormerHook.REFUSAL(change, situation)
-    if refusal and not (change is Change.DELETE and isinstance(refusal, AlreadyDeleting)):
-        return refusal
     declared = declaration_for(change)
+    if refusal and not (declared.deletes_cluster and isinstance(refusal, AlreadyDeleting)):
+        return refusal
     if situation.is_suspended_by_operator and not declared.despite_suspension:
         return SuspendedByOperator("An operator has suspended this cluster, and only an operator can lift that.")
     is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
@@ -92,6 +92,9 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     # A former engine's rollout never continues.
     refusal = rank_refusal(declared, situation) if situation.is_managed else None
     refusal = refusal or next(filter(None, (rule(situation) for rule in declared.rules)), None)
+    if not refusal and declared.needs_idle_cluster and situation.operation is not None:
+        title = title_of_kind(situation.operation).lower()
+        return OperationInProgress(f"Another operation ({title}) is in progress. Wait for it to finish.")
     if refusal or declared.may_cure_node:
         return refusal
     return health_refusal(declared, situation)
@@ -113,14 +116,7 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
     """Return whether a change makes sense for this cluster, even if it is refused for now. Only these get a button."""
     if _excluded(change, situation) or not FormerHook.IS_RELEVANT(change, situation):
         return False
-    return {
-        Change.SUSPEND: situation.lifecycle is Lifecycle.RUNNING,
-        Change.RESUME: situation.lifecycle is Lifecycle.SUSPENDED,
-        Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
-        Change.CONTINUE: situation.data_loss is not None,
-        Change.RECOVER: situation.is_recovering
-        or (situation.region.is_lost and situation.operation is not OperationKind.RECOVER),
-    }.get(change, True)
+    return declaration_for(change).is_relevant(situation)
 
 
 def _excluded(change: Change, situation: Situation) -> ControlPlaneError | None:
@@ -140,7 +136,8 @@ def _excluded(change: Change, situation: Situation) -> ControlPlaneError | None:
 
 
 def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None:
-    if deletion is Deletion.NONE or change is Change.UNDO_DELETION:
+    declared = declaration_for(change)
+    if deletion is Deletion.NONE or declared.undoes_deletion:
         return None
     if deletion is Deletion.FINAL:
         return AlreadyDeleting("This cluster is being deleted, and that can no longer be undone.")
@@ -150,6 +147,6 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
         return AlreadyDeleting(
             "This cluster is being deleted. You can undo the deletion while its undo window is open."
         )
-    if change is Change.DELETE:
+    if declared.deletes_cluster:
         return None
     return AlreadyDeleting("This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again.")

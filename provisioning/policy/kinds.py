@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
 
-from provisioning.domain.enums import BackupReason, OperationKind, Phase, StepKind
+from provisioning.domain.enums import BackupReason, OperationKind, Phase, StepKind, label_of
 from provisioning.domain.health import RESIZE_WITHOUT_NODE
+from provisioning.domain.situation import Deletion, Situation
+from provisioning.domain.spec import Lifecycle
+from provisioning.domain.steps import declaration_of_step
+from provisioning.policy import undo_advice
 from provisioning.policy.data_loss import able_to_continue
-from provisioning.policy.declaration import Declaration, Need, Rank, Undo
+from provisioning.policy.declaration import Declaration, Need, Rank, RollbackData, Undo
+from provisioning.policy.hooks import Hook
 from provisioning.policy.moves import movable, recoverable
 from provisioning.policy.rules import (
     able_to_archive,
@@ -20,6 +26,7 @@ from provisioning.policy.rules import (
     undoable,
     unprotected,
 )
+from provisioning.policy.undo_advice import UndoAdvice, UndoFacts
 from tenants.roles import Permission
 
 # Half a minute is typical for a start, but replaying a long log takes minutes.
@@ -46,6 +53,10 @@ _CHANGE_REGION = {
 }
 
 
+def _needs_recovery(situation: Situation) -> bool:
+    return situation.is_recovering or (situation.region.is_lost and situation.operation is not OperationKind.RECOVER)
+
+
 _UPGRADE = Declaration(
     title="Upgrade",
     needs=Need.FULL_HEALTH,
@@ -57,6 +68,8 @@ _UPGRADE = Declaration(
     is_rollout=True,
     backup_first=BackupReason.BEFORE_UPGRADE,
     pause_notice="Restarting: this cluster is being upgraded.",
+    refine_undo=undo_advice.for_upgrade,
+    rollback_data=RollbackData.COPY_ON_SINGLE_NODE,
 )
 _OF_FORMER_ENGINE = Declaration(
     permission=Permission.CLUSTERS_DELETE, needs_own_engine=False, succeeds_with_majority=True, is_reversible=False
@@ -74,6 +87,9 @@ KINDS: dict[OperationKind, Declaration] = {
         reads_backup=True,
         phase=Phase.CREATING,
         pause_notice="Starting: this cluster is being created.",
+        creates_cluster=True,
+        find_losses=Hook("services.cluster.losses:find_for_creation"),
+        request_undo=Hook("services.cluster.clusters:purge_cluster"),
     ),
     OperationKind.UPDATE: Declaration(
         title="Update",
@@ -81,6 +97,9 @@ KINDS: dict[OperationKind, Declaration] = {
         despite_suspension=True,
         needs_own_engine=False,
         how_to_undo="Change the settings back.",
+        completes_at_once=True,
+        refine_undo=undo_advice.for_settings,
+        find_losses=Hook("services.cluster.losses:find_for_settings"),
     ),
     OperationKind.SUSPEND: Declaration(
         title="Suspend",
@@ -89,6 +108,9 @@ KINDS: dict[OperationKind, Declaration] = {
         fails_when_late=True,
         undo=OperationKind.RESUME,
         how_to_undo="Resume the cluster. Its data is kept.",
+        is_relevant=lambda situation: situation.lifecycle is Lifecycle.RUNNING,
+        despite_costs=True,
+        request_undo=Hook("services.cluster.clusters:resume_cluster"),
     ),
     OperationKind.RESUME: Declaration(
         title="Resume",
@@ -100,6 +122,9 @@ KINDS: dict[OperationKind, Declaration] = {
         how_to_undo="Suspend the cluster again.",
         phase=Phase.RESUMING,
         pause_notice="Starting: this cluster is being resumed.",
+        is_relevant=lambda situation: situation.lifecycle is Lifecycle.SUSPENDED,
+        keeps_smaller_size=True,
+        request_undo=Hook("services.cluster.clusters:suspend_cluster"),
     ),
     OperationKind.DELETE: Declaration(
         title="Delete",
@@ -111,6 +136,10 @@ KINDS: dict[OperationKind, Declaration] = {
         undo=OperationKind.UNDO_DELETION,
         point_of_no_return=(StepKind.REMOVE, StepKind.FINISH_DELETION),
         how_to_undo="Undo the deletion while its undo window is open.",
+        deletes_cluster=True,
+        refine_undo=undo_advice.for_deletion,
+        find_losses=Hook("services.cluster.losses:find_for_deletion"),
+        request_undo=Hook("services.cluster.clusters:undo_deletion"),
     ),
     OperationKind.UNDO_DELETION: Declaration(
         title="Undo deletion",
@@ -125,6 +154,8 @@ KINDS: dict[OperationKind, Declaration] = {
         how_to_undo="Delete the cluster again.",
         phase=Phase.RESUMING,
         pause_notice="Starting: this cluster’s deletion is being undone.",
+        undoes_deletion=True,
+        is_relevant=lambda situation: situation.deletion is not Deletion.NONE,
     ),
     OperationKind.REVOKE_ACCESS: Declaration(
         title="Revoke access",
@@ -135,6 +166,9 @@ KINDS: dict[OperationKind, Declaration] = {
         is_reversible=False,
         how_to_undo="Revoked tokens stay invalid.",
         pause_notice="Restarting: this cluster’s tokens are being revoked.",  # only an engine before 1.9.0 restarts
+        revokes_tokens=True,
+        advance=Hook("reconciler.revoking:advance"),
+        find_losses=Hook("services.cluster.losses:find_for_revocation"),
     ),
     OperationKind.RESTART: Declaration(
         title="Restart",
@@ -163,6 +197,11 @@ KINDS: dict[OperationKind, Declaration] = {
             "automatically."
         ),
         pause_notice="Restarting: this cluster is being resized.",
+        changes_size=True,
+        refine_undo=undo_advice.for_resize,
+        find_losses=Hook("services.cluster.losses:find_for_resize"),
+        on_accept=Hook("services.requested_disks:forget_refusals"),
+        on_success=Hook("services.requested_disks:forget_smaller_requests"),
     ),
     OperationKind.UPGRADE: _UPGRADE,
     OperationKind.DOWNGRADE: replace(
@@ -173,6 +212,8 @@ KINDS: dict[OperationKind, Declaration] = {
         point_of_no_return=(),
         backup_first=BackupReason.BEFORE_DOWNGRADE,
         pause_notice="Restarting: this cluster is being downgraded.",
+        refine_undo=undo_advice.for_downgrade,
+        rollback_data=RollbackData.CURRENT,
     ),
     OperationKind.BACK_UP: Declaration(
         title="Back up",
@@ -184,6 +225,9 @@ KINDS: dict[OperationKind, Declaration] = {
         fails_when_late=True,
         undo=Undo.ABANDON,
         how_to_undo="Cancel the backup, or delete it later. The engine and its data are not affected.",
+        noun="backup",
+        defers_suspension=True,
+        advance=Hook("reconciler.backing_up:advance"),
     ),
     OperationKind.EXPAND_DISK: Declaration(
         title="Expand disk",
@@ -197,6 +241,10 @@ KINDS: dict[OperationKind, Declaration] = {
             "A disk never shrinks. For a smaller one, create a new cluster from a backup. Space that still arrives "
             "after you cancel is billed."
         ),
+        noun="expansion",
+        advance=Hook("reconciler.expanding:advance"),
+        on_success=Hook("services.requested_disks:record_expansion"),
+        check_retry=Hook("services.cluster.disks:check_retry"),
     ),
     OperationKind.RESTORE_BACKUP: Declaration(
         title="Restore backup",
@@ -219,6 +267,9 @@ KINDS: dict[OperationKind, Declaration] = {
         is_rollout=True,
         reads_backup=True,
         pause_notice="Restarting: this cluster’s data is being restored.",
+        refine_undo=undo_advice.for_restore,
+        rollback_data=RollbackData.COPY,
+        find_losses=Hook("services.cluster.losses:find_for_restore"),
     ),
     OperationKind.SET_ARCHIVE: Declaration(
         title="Set point-in-time recovery",
@@ -229,6 +280,8 @@ KINDS: dict[OperationKind, Declaration] = {
         fails_when_late=True,
         how_to_undo="Turn point-in-time recovery off again. That restarts the engine once more.",
         pause_notice="Restarting: this cluster’s point-in-time recovery is being changed.",
+        refine_undo=undo_advice.for_settings,
+        find_losses=Hook("services.cluster.losses:find_for_settings"),
     ),
     OperationKind.MOVE: Declaration(
         title="Move",
@@ -236,6 +289,7 @@ KINDS: dict[OperationKind, Declaration] = {
         participle="moved",
         way_out="To leave the region without that node, take a backup, and create a new cluster from it.",
         rules=(movable,),
+        needs_idle_cluster=True,
         despite_suspension=True,
         steps={
             **_CHANGE_REGION,
@@ -257,6 +311,9 @@ KINDS: dict[OperationKind, Declaration] = {
         changes_region=True,
         places_engine=True,
         pause_notice="Restarting: this cluster is moving to another region.",
+        noun="move",
+        find_losses=Hook("services.cluster.losses:find_for_move"),
+        on_success=Hook("services.requested_disks:forget_earlier_requests"),
     ),
     OperationKind.RECOVER: Declaration(
         title="Recover",
@@ -274,6 +331,10 @@ KINDS: dict[OperationKind, Declaration] = {
         changes_region=True,
         places_engine=True,
         pause_notice="Starting: this cluster is being recovered in another region.",
+        is_relevant=_needs_recovery,
+        despite_lost_region=True,
+        find_losses=Hook("services.cluster.losses:find_for_move"),
+        on_success=Hook("services.requested_disks:forget_earlier_requests"),
     ),
     OperationKind.CONTINUE: Declaration(
         title="Continue without the lost data",
@@ -285,6 +346,8 @@ KINDS: dict[OperationKind, Declaration] = {
         is_reversible=False,
         how_to_undo="The lost disks’ data cannot be used afterwards. Backups can still be restored.",
         pause_notice="Starting: this cluster is continuing without its lost data.",
+        is_relevant=lambda situation: situation.data_loss is not None,
+        defers_suspension=True,
     ),
     OperationKind.START_NEW_ENGINE: replace(
         _OF_FORMER_ENGINE,
@@ -313,10 +376,17 @@ KINDS: dict[OperationKind, Declaration] = {
     ),
 }
 
-# For queries.
-ROLLOUT_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.is_rollout)
-MOVE_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.changes_region)
-SIDE_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.rank is Rank.BESIDE)
+
+def list_kinds(condition: Callable[[Declaration], bool]) -> tuple[OperationKind, ...]:
+    """Return the kinds whose declaration meets a condition, for a query."""
+    return tuple(kind for kind, declared in KINDS.items() if condition(declared))
+
+
+ROLLOUT_KINDS = list_kinds(lambda declared: declared.is_rollout)
+MOVE_KINDS = list_kinds(lambda declared: declared.changes_region)
+SIDE_KINDS = list_kinds(lambda declared: declared.rank is Rank.BESIDE)
+# A request that changes nothing is answered with an operation of this kind.
+NO_OP_KIND = OperationKind.UPDATE
 RELEASE_CHANGES = {kind: declared.backup_first for kind, declared in KINDS.items() if declared.backup_first}
 
 _UNDECLARED = Declaration()
@@ -325,6 +395,19 @@ _UNDECLARED = Declaration()
 def declaration_of(kind: str | None) -> Declaration:
     """Return a kind's declaration. No kind, or one of a later release, has the defaults."""
     return KINDS.get(OperationKind(kind), _UNDECLARED) if kind else _UNDECLARED
+
+
+def title_of_kind(kind: str) -> str:
+    """Return what people call a kind, also one of a later release."""
+    return declaration_of(kind).title or label_of(kind)
+
+
+def advise_undo(kind: OperationKind, facts: UndoFacts) -> UndoAdvice:
+    """Return how a requested change can be undone, and until when."""
+    declared = declaration_of(kind)
+    has_final_step = any(declaration_of_step(step).is_irreversible for step in facts.steps)
+    advice = UndoAdvice(declared.how_to_undo, is_reversible=declared.is_reversible and not has_final_step)
+    return declared.refine_undo(advice, facts)
 
 
 def is_change(kind: str | None) -> bool:

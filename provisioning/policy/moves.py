@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from common.errors import Conflict, ControlPlaneError
-from provisioning.domain.enums import label_of
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Situation
-from provisioning.errors import NotAvailable, OperationInProgress, UnsupportedChange
+from provisioning.errors import NotAvailable, UnsupportedChange
 
 _FIRST = FIRST_RELEASE_WITH[Feature.MOVES]
 
@@ -21,10 +20,6 @@ def movable(situation: Situation) -> ControlPlaneError | None:
         return UnsupportedChange("The former engine’s data cannot move. Delete that old data first.")
     if situation.region.unreachable_since or situation.region.maintenance_since:
         return NotAvailable("A cluster cannot move while its region is unreachable or in maintenance.")
-    if situation.operation is not None:
-        return OperationInProgress(
-            f"Another operation ({label_of(situation.operation).lower()}) is in progress. Wait for it to finish."
-        )
     return None
 
 

@@ -55,7 +55,7 @@ def is_control_relevant(control: Control, operation: OperationSituation, situati
         return declaration_of(operation.kind).undo is not None and _is_unfinished(operation)
     # An operation that waits for the end of maintenance continues by itself.
     needs_help = operation.is_failing and not (operation.is_open and operation.error_code == InMaintenance.code)
-    return needs_help and (control is Control.RETRY or operation.kind is OperationKind.DELETE)
+    return needs_help and (control is Control.RETRY or declaration_of(operation.kind).deletes_cluster)
 
 
 def can_undo(operation: OperationSituation) -> bool:
@@ -67,7 +67,8 @@ def can_undo(operation: OperationSituation) -> bool:
 
 def _is_unfinished(operation: OperationSituation) -> bool:
     """Return whether it is open, or has failed and left a change behind that cancelling would undo."""
-    leaves_change = operation.kind is OperationKind.CREATE or declaration_of(operation.kind).is_rollout
+    declared = declaration_of(operation.kind)
+    leaves_change = declared.creates_cluster or declared.is_rollout
     return operation.is_open or (operation.state is OperationState.FAILED and leaves_change)
 
 
@@ -84,23 +85,22 @@ def _cancel_refusal(operation: OperationSituation, situation: Situation) -> Cont
 def _why_not_cancellable(operation: OperationSituation, situation: Situation) -> str:
     if not operation.is_latest or not _is_unfinished(operation):
         return "This operation can no longer be cancelled: it has finished, or a later change replaced it."
-    if declaration_of(operation.kind).undo is None:
+    declared = declaration_of(operation.kind)
+    if declared.undo is None:
         return "This kind of operation cannot be cancelled."
-    if situation.is_temporary and operation.kind is not OperationKind.CREATE:
+    if situation.is_temporary and not declared.creates_cluster:
         return "The restore test has ended, and its temporary copy is being deleted."
-    if operation.kind is OperationKind.DELETE and situation.deletion is Deletion.FINAL:
+    if declared.deletes_cluster and situation.deletion is Deletion.FINAL:
         return "This deletion can no longer be cancelled: there is no undo window left."
     # A rollback has the kind of the operation that it undoes, and no rollout.
-    is_final = declaration_of(operation.kind).is_rollout and (
-        situation.rollout is None or situation.rollout.is_committed
-    )
+    is_final = declared.is_rollout and (situation.rollout is None or situation.rollout.is_committed)
     if is_final or not can_undo(operation):
         return "This operation can no longer be cancelled: there is no previous state to return to."
     return ""
 
 
 def _force_refusal(operation: OperationSituation, situation: Situation) -> NotForceable | None:
-    if operation.kind is not OperationKind.DELETE or not operation.is_latest or not operation.is_failing:
+    if not declaration_of(operation.kind).deletes_cluster or not operation.is_latest or not operation.is_failing:
         return NotForceable("Only a stuck or failed deletion can be forced. Cancel or retry other operations.")
     if situation.pause_reason:
         return NotForceable("This deletion cannot be forced until an operator has reviewed the paused cluster.")

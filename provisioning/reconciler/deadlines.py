@@ -26,7 +26,7 @@ def apply_to_change(inputs: read.ReconcileInput, result: ReconcileResult) -> Rec
     """Return the result for the cluster's open change, with its deadline, or with what follows from missing that."""
     if inputs.open_operation_id is None or result.has_failed or result.reverts_size:
         return result
-    declared = declaration_of(inputs.situation.operation)
+    declared = inputs.declared
     # The time starts again when an operator's maintenance or pause has ended.
     if maintenance_or_pause(inputs.situation):
         return result

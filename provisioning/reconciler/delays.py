@@ -8,10 +8,11 @@ from flowplane_shared.sleep import SleepPhase
 from provisioning import selectors as read
 from provisioning import workqueue
 from provisioning.conditions import from_json
-from provisioning.domain.enums import ConditionStatus, ConditionType, StepKind
+from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.domain.health import NodeState
 from provisioning.domain.restarts import list_reachable
 from provisioning.domain.spec import STOP_GRACE_SECONDS, ObservedCluster
+from provisioning.domain.steps import declaration_of_step
 from provisioning.executor import ActionResult
 from provisioning.former import reconciling as former
 from provisioning.models import Region
@@ -50,14 +51,6 @@ POLL_SHARE_OF_AGE = 0.125
 # The longest such delay while an operation waits in time, and otherwise.
 MAX_OPERATION_POLL_SECONDS = 20.0
 MAX_FAULT_POLL_SECONDS = 900.0
-_STEPS_THAT_AWAIT_NODES = (
-    StepKind.AWAIT_HEALTHY,
-    StepKind.ROLLING_RESTART,
-    StepKind.START_ENGINE,
-    StepKind.STOP_ENGINE,
-    StepKind.CONTINUE,
-    StepKind.RETIRE_NODES,
-)
 
 # No watch of pods reports that a woken cluster has got a client, from when it is billed, or could sleep again.
 UNUSED_AWAKE_SECONDS = 60.0
@@ -112,7 +105,7 @@ def adjust_to_health(result: ReconcileResult, inputs: read.ReconcileInput) -> fl
         ):
             return min(seconds, UNWATCHED_SECONDS)
         return min(seconds, idle_seconds(inputs.row.region, observed)) if health.missing_nodes else seconds
-    if action is None or action.step not in _STEPS_THAT_AWAIT_NODES or result.step is not None:
+    if action is None or not declaration_of_step(action.step).awaits_nodes or result.step is not None:
         return seconds
     if stops := [node.stopping_seconds for node in list_reachable(observed.nodes) if node.stopping]:
         # The first kill ends a node at once. One that outlasts it is probably on a lost machine.

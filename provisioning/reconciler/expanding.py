@@ -57,15 +57,10 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: Reco
     if not all(supports(node.release, Feature.DISK_EXPANSION) for node in observed.nodes if node.responds):
         # The upgrade must start its nodes with this disk, or a local region would take the space back.
         requested_disks.record_arrival(inputs.row, disk_mib)
-        return ReconcileResult(observed, _WAITING, waits_for=_AWAITS_UPGRADE)
+        is_timely = inputs.situation.operation is OperationKind.UPGRADE and not change.deadline.has_passed(inputs.now)
+        return ReconcileResult(observed, _WAITING, waits_for=_AWAITS_UPGRADE, pauses_deadline=is_timely)
     _raise_history_limits(desired, backend, observed)
     return ReconcileResult(observed, None)
-
-
-def awaits_timely_upgrade(inputs: read.ReconcileInput, result: ReconcileResult, change: ReconcileResult) -> bool:
-    """Return whether an expansion waits only for an upgrade that keeps its own deadlines. That time does not count."""
-    is_upgrading = inputs.situation.operation is OperationKind.UPGRADE and not change.deadline.has_passed(inputs.now)
-    return is_upgrading and result.waits_for == _AWAITS_UPGRADE
 
 
 def sync_nodes(desired: DesiredCluster, backend: ClusterBackend, observed: ObservedCluster) -> None:

@@ -33,7 +33,7 @@ from provisioning.errors import Fenced, InMaintenance, MoveFailed, MoveTargetSil
 from provisioning.models import Backup, Cluster, Move, Orphan
 from provisioning.models.stores import FolderRole
 from provisioning.policy.actions import MAX_ROLLOUT_STARTS
-from provisioning.policy.kinds import MOVE_KINDS, declaration_of
+from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.policy.moves import recoverable
 from provisioning.reconciler import delays, metering, results
 from provisioning.selectors.moves import (
@@ -120,7 +120,7 @@ def _must_give_up(inputs: read.ReconcileInput, move: Move, result: ReconcileResu
         if is_failing_too_long or result.error_code == InMaintenance.code:
             return True
     started_at = min(move.sealed_since or move.step_since, move.step_since)
-    limit = declaration_of(inputs.situation.operation).steps[step]
+    limit = inputs.declared.steps[step]
     # A recovery has no engine to return to. But while it only waits for its target to be free, another region may do.
     may_be_late = not move.is_recovery or (step is StepKind.CHECK_TARGET and not result.error_code)
     is_late = may_be_late and limit is not None and inputs.now >= started_at + limit

@@ -6,7 +6,7 @@ import random
 
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import selectors as read
-from provisioning.domain.enums import OperationKind, StepKind
+from provisioning.domain.enums import StepKind
 from provisioning.domain.health import RESIZE_WITHOUT_NODE
 from provisioning.domain.operator_notes import DISK_TEXT, STORE_TEXT, with_note, without_notes, word_error
 from provisioning.domain.placement import format_minute
@@ -115,7 +115,7 @@ def temporary_failure(
     """Return the result for an error that is retried with backoff."""
     if inputs.resize and isinstance(error, NoCapacity):
         # A suspended cluster has no capacity reserved. If its smaller size does not fit, the previous one cannot.
-        resumes_smaller = inputs.situation.operation is OperationKind.RESUME and inputs.resize.added_memory_mib < 0
+        resumes_smaller = inputs.declared.keeps_smaller_size and inputs.resize.added_memory_mib < 0
         returns_to_one_node = inputs.row.is_converting and not inputs.row.is_gaining_replicas
         if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
@@ -157,7 +157,7 @@ def permanent_failure(
     inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Permanent
 ) -> ReconcileResult:
     """Return the result for an error that ends the open operation, by a rollback if there is one."""
-    is_resizing = inputs.situation.operation is OperationKind.RESIZE or inputs.situation.is_growing
+    is_resizing = inputs.declared.changes_size or inputs.situation.is_growing
     if inputs.resize and (isinstance(error, ResizeFailed) or is_resizing):
         return _failed_resize(inputs, observed, action, error)
     # Without an operation, a user has nothing to retry. Retry automatically.
@@ -197,18 +197,14 @@ def _failed_resize(
             without_notes(cause),
         )
     way_out = ""
-    if (
-        inputs.situation.operation is OperationKind.RESIZE
-        and inputs.desired.gains_room
-        and inputs.assess(observed).missing_nodes
-    ):
+    if inputs.declared.changes_size and inputs.desired.gains_room and inputs.assess(observed).missing_nodes:
         way_out = f" {RESIZE_WITHOUT_NODE}"
     return ReconcileResult(
         observed,
         action,
         error_code=error.code,
         error_message=f"{cause} {outcome}.{way_out}",
-        is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
+        is_rolled_back=inputs.declared.changes_size,
         reverts_size=True,
         due_in_seconds=0.0,
     )

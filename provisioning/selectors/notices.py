@@ -8,10 +8,11 @@ from typing import Any
 from django.db.models import Case, F, OuterRef, Q, QuerySet, Subquery, When
 from django.db.models.functions import Now
 
-from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind, OperationState
+from provisioning.domain.enums import OPEN_STATES, BackupState, OperationState
 from provisioning.domain.sizing import GROWTH_ACTOR
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, Operation
+from provisioning.policy.kinds import list_kinds
 from provisioning.selectors.backups import annotated_backups
 from provisioning.selectors.operations import OperationDetail, operations_matching
 from tenants.actor import Actor, PrincipalKind
@@ -48,10 +49,12 @@ def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
     It leaves out the failures that `failed_backups` has, and successful updates, which complete at once.
     """
     is_recent, is_own = Q(finished_at__gt=Now() - span), Q(actor_kind=actor.kind, actor_label=actor.label)
+    backups = list_kinds(lambda declared: declared.only_backs_up)
+    instant = list_kinds(lambda declared: declared.completes_at_once)
     kinds = (
         Q(state__in=OPEN_STATES) & ~Q(error_code=""),
-        Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind=OperationKind.BACK_UP),
-        Q(is_recent, is_own | Q(**_BY_GROWTH), state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
+        Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind__in=backups),
+        Q(is_recent, is_own | Q(**_BY_GROWTH), state=OperationState.SUCCEEDED) & ~Q(kind__in=instant),
     )
     rows = Operation.objects.for_actor(actor).order_by("-created_at").values("pk")
     first, *others = (rows.filter(kind)[:LIMIT] for kind in kinds)
@@ -62,8 +65,9 @@ def failed_backups(actor: Actor, span: timedelta) -> list[tuple[Backup, datetime
     """Return the backups that have failed recently, or whose restore test has, each with that time. One query."""
     actor.require(Permission.CLUSTERS_READ)
     # A restore test ends with the deletion of its temporary copy.
+    deletions = list_kinds(lambda declared: declared.deletes_cluster)
     endings = Operation.objects.filter(
-        organization=actor.organization, cluster__drill_of=OuterRef("pk"), kind=OperationKind.DELETE
+        organization=actor.organization, cluster__drill_of=OuterRef("pk"), kind__in=deletions
     )
     failed_at = Case(
         When(state=BackupState.FAILED, then=F("finished_at")),

@@ -30,6 +30,7 @@ from provisioning.domain.situation import OperationSituation, Situation
 from provisioning.domain.spec import (
     Lifecycle,
 )
+from provisioning.domain.steps import declaration_of_step
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Region
 from provisioning.selectors.situations import open_operation_field, operation_situation_of, situation_of
 from tenants.actor import Actor
@@ -66,7 +67,7 @@ class StepDetail:
     @property
     def counted_attempts(self) -> int:
         """How often the step was tried, or 0 for a step that always acts several times, such as a rolling restart."""
-        return 0 if self.kind in verdicts.REPEATING_STEPS else self.attempts
+        return 0 if declaration_of_step(self.kind).repeats else self.attempts
 
 
 @dataclass(frozen=True, slots=True)

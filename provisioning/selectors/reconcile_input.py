@@ -19,7 +19,6 @@ from provisioning.domain.enums import (
     Condition,
     ConditionStatus,
     ConditionType,
-    OperationKind,
     StepKind,
 )
 from provisioning.domain.health import Health, assess
@@ -31,7 +30,7 @@ from provisioning.domain.spec import (
 from provisioning.domain.start_backoff import StartBackoff
 from provisioning.models import Backup, Cluster, Operation, OperationStep
 from provisioning.models.operations import IS_SIDE_OPERATION
-from provisioning.policy.declaration import Undo
+from provisioning.policy.declaration import Declaration, Undo
 from provisioning.policy.kinds import RELEASE_CHANGES, ROLLOUT_TIMEOUT, declaration_of
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
 from provisioning.selectors.situations import situation_of
@@ -51,9 +50,14 @@ class ReconcileInput:
     _assessed: list[tuple[ObservedCluster, Health]] = field(default_factory=list, init=False, repr=False, compare=False)
 
     @property
+    def declared(self) -> Declaration:
+        """The declaration of the open change, or the defaults without one."""
+        return declaration_of(self.situation.operation)
+
+    @property
     def desired_by_change(self) -> DesiredCluster:
         """The desired state without a backup that has an operation of its own."""
-        if any(operation.kind == OperationKind.BACK_UP for operation in self.side_operations):
+        if any(declaration_of(operation.kind).only_backs_up for operation in self.side_operations):
             return replace(self.desired, backup=None)
         return self.desired
 
@@ -176,11 +180,12 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
     desired = replace(
         desired,
         succeeds_with_majority=_succeeds_with_majority(row, situation),
-        is_revoking=any(operation.kind == OperationKind.REVOKE_ACCESS for operation in side_operations),
+        is_revoking=any(declaration_of(operation.kind).revokes_tokens for operation in side_operations),
     )
-    if situation.operation is OperationKind.RESIZE or (situation.operation and row.previous_size_id):
+    declared = declaration_of(situation.operation)
+    if declared.changes_size or (situation.operation and row.previous_size_id):
         desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))
-    if situation.operation is OperationKind.CONTINUE:
+    if StepKind.CONTINUE in declared.steps:
         desired = replace(
             desired,
             loss_accepted_at=row.loss_accepted_at,

@@ -32,9 +32,10 @@ from provisioning.domain.situation import (
     Situation,
 )
 from provisioning.domain.spec import Lifecycle
+from provisioning.domain.steps import declaration_of_step
 from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
 from provisioning.models.operations import IS_SIDE_OPERATION
-from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS, is_change
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS, declaration_of, is_change
 from tenants.db_time import database_now
 
 
@@ -94,8 +95,9 @@ def operation_situation_of(row: Operation, steps: Iterable[OperationStep] | None
 
 
 def _is_final(row: Operation) -> bool:
-    if row.kind != OperationKind.RESIZE:
-        return row.kind == OperationKind.MOVE and row.cluster.region_id != row.changes["region"][0]
+    declared = declaration_of(row.kind)
+    if not declared.changes_size:
+        return declared.is_planned_move and row.cluster.region_id != row.changes["region"][0]
     # The operation that takes a conversion back raises no number.
     grows = not row.changes.keys().isdisjoint(GROWING_NUMBERS)
     return row.cluster.previous_size_id is None if grows else row.cluster.is_converting
@@ -175,5 +177,6 @@ def _status_of(region: Region) -> RegionStatus:
 
 
 def _has_started(step: OperationStep) -> bool:
-    # A rolling restart first waits for all nodes to be healthy, so it has no effect before its first attempt.
-    return bool(step.attempts) if step.kind == StepKind.ROLLING_RESTART else step.state != StepState.PENDING
+    if declaration_of_step(step.kind).begins_with_attempt:
+        return bool(step.attempts)
+    return step.state != StepState.PENDING

@@ -13,10 +13,11 @@ from billing.pricing.simulation import Simulation
 from billing.selectors.forecast import estimate_saving
 from billing.selectors.simulations import simulate_last_month
 from common.errors import NotFound
-from provisioning.domain.enums import OperationKind, Stage, SuspensionReason
+from provisioning.domain.enums import Stage, SuspensionReason
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, SuspensionSchedule, SuspensionState
 from provisioning.policy.confirmations import needs_confirmation
+from provisioning.policy.kinds import list_kinds
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 
@@ -95,10 +96,11 @@ def is_current(state: SuspensionState, cluster: Cluster, overruled_at: datetime 
 
 def find_overruled_at(cluster: Cluster) -> datetime | None:
     """Return when a person or a program last started or suspended the cluster. An undone deletion does neither."""
-    operations = Operation.objects.filter(Q(kind=OperationKind.CREATE) | Q(changes__has_key="lifecycle"))
+    creations = list_kinds(lambda declared: declared.creates_cluster)
+    operations = Operation.objects.filter(Q(kind__in=creations) | Q(changes__has_key="lifecycle"))
     is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_any_keys=_IMPOSED)
     requested = operations.exclude(is_imposed).filter(cluster=cluster)
-    deletions = (OperationKind.DELETE, OperationKind.UNDO_DELETION)
+    deletions = list_kinds(lambda declared: declared.deletes_cluster or declared.undoes_deletion)
     latest: datetime | None = requested.exclude(kind__in=deletions).aggregate(at=Max("created_at"))["at"]
     return latest
 

@@ -19,7 +19,6 @@ from provisioning.domain.enums import (
     OperationKind,
     OperationState,
     StepKind,
-    label_of,
 )
 from provisioning.domain.situation import Situation
 from provisioning.models import Cluster, Operation
@@ -27,10 +26,9 @@ from provisioning.models.operations import IS_SIDE_OPERATION
 from provisioning.policy import Change
 from provisioning.policy.changes import declaration_for
 from provisioning.policy.declaration import Rank
-from provisioning.policy.kinds import declaration_of
+from provisioning.policy.kinds import NO_OP_KIND, declaration_of, list_kinds, title_of_kind
 from provisioning.services.backups import request_backup
 from provisioning.services.operations import Changes, make_due, make_due_beside, open_operation, supersede_operations
-from provisioning.services.requested_disks import forget_refusals
 from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating import spending
 from provisioning.services.validating.validation import (
@@ -94,8 +92,9 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
     for name, value in change.fields.items():
         setattr(row, name, value)
     row.spec_generation += 1
-    if change.kind is OperationKind.UPDATE:
-        # An update needs nothing from the region, so it neither clears a stall nor fences off a reconciliation.
+    declared = declaration_of(change.kind)
+    if declared.completes_at_once:
+        # It neither clears a stall nor fences off a reconciliation.
         Cluster.objects.filter(pk=row.pk).update(due_at=Now())
     elif _leaves_engine_alone(row, change):
         make_due_beside(row)
@@ -103,8 +102,8 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
         make_due(row)
     row.save(update_fields=[*change.fields, "spec_generation"])
     operation = record_operation(actor, row, change.kind, change.steps, change.changes, warning=change.warning)
-    if change.kind is OperationKind.RESIZE:
-        forget_refusals(row)
+    if declared.on_accept:
+        declared.on_accept(row)
     if change.backup is not None:
         request_backup(row, change.backup)
     return operation
@@ -122,11 +121,11 @@ def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Oper
     """Return the unfinished operation that already targets the requested state, or a completed one without changes."""
     current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
     unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(IS_SIDE_OPERATION)
-    if kind is not OperationKind.UPDATE and (found := unfinished.first()):
+    if not declaration_of(kind).completes_at_once and (found := unfinished.first()):
         return found
     # A tool that repeatedly applies the same state must not flood the history.
-    earlier = current.filter(kind=OperationKind.UPDATE, changes={}, actor_label=actor.label).first()
-    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completion_fields())
+    earlier = current.filter(kind=NO_OP_KIND, changes={}, actor_label=actor.label).first()
+    return earlier or open_operation(actor, row, NO_OP_KIND, (), {}, **_completion_fields())
 
 
 def _completion_fields() -> dict[str, Any]:
@@ -174,9 +173,9 @@ def record_operation(
     actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, warning: str = ""
 ) -> Operation:
     """Create the operation and the audit event for an accepted change."""
-    # An update needs nothing from the region. It completes immediately, and any open operation continues.
-    completion = _completion_fields() if kind is OperationKind.UPDATE or row.is_observe_only else {}
-    if kind is not OperationKind.CREATE:  # a new cluster has no other operations
+    declared = declaration_of(kind)
+    completion = _completion_fields() if declared.completes_at_once or row.is_observe_only else {}
+    if not declared.creates_cluster:  # a new cluster has no other operations
         _make_way(row, kind, warning)
     operation = open_operation(actor, row, kind, steps, changes, **completion)
     audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)
@@ -189,12 +188,12 @@ def _make_way(row: Cluster, kind: OperationKind, warning: str) -> None:
     if declared.rank is Rank.BESIDE:
         superseded = Q(kind=kind)
         if declared.ends_move:
-            superseded |= Q(kind=OperationKind.MOVE, move__switched_at=None)
+            superseded |= Q(kind__in=list_kinds(lambda other: other.is_planned_move), move__switched_at=None)
     else:
         # No change takes a revocation back.
-        superseded = ~Q(kind=OperationKind.REVOKE_ACCESS, state__in=OPEN_STATES)
+        superseded = ~Q(kind__in=list_kinds(lambda other: other.revokes_tokens), state__in=OPEN_STATES)
     if declared.steps:
-        message = f"Superseded by a later change ({label_of(kind).lower()}). {warning}".rstrip()
+        message = f"Superseded by a later change ({title_of_kind(kind).lower()}). {warning}".rstrip()
         supersede_operations(row, error_code="superseded", message=message, only=superseded)
     ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1).exclude(superseded)
     ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)

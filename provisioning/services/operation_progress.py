@@ -8,20 +8,17 @@ from datetime import datetime
 from typing import Any
 from uuid import UUID
 
-from django.db.models import F
-from django.db.models.functions import Now
-
 from provisioning import planner, workqueue
 from provisioning import selectors as read
 from provisioning.domain.enums import (
     OPEN_STATES,
     PASSED_STEPS,
-    OperationKind,
     OperationState,
     StepKind,
     StepState,
 )
 from provisioning.domain.spec import Lifecycle
+from provisioning.domain.steps import declaration_of_step
 from provisioning.errors import (
     DeadlineMissed,
 )
@@ -31,12 +28,10 @@ from provisioning.policy.kinds import SIDE_KINDS, declaration_of
 from provisioning.services import drills
 from provisioning.services.notifications.growth_mails import announce_growth
 from provisioning.services.notifications.webhook_events import announce_operation
-from provisioning.services.operations import open_operation, reopen_operation
+from provisioning.services.operations import reopen_operation
 from provisioning.services.outcomes import ReconcileResult
+from provisioning.services.rollbacks import roll_back, roll_back_size
 from provisioning.services.rollouts import rolled_back_fields
-from provisioning.services.validating import resizes
-from tenants import audit
-from tenants.actor import SYSTEM
 
 
 def write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
@@ -71,11 +66,12 @@ def write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Reco
     operation.save()
     announce_operation(inputs.row, operation)
     announce_growth(inputs.row, operation)
-    if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
-        _roll_back(operation, operation.kind, rolled_back_fields(operation))
+    declared = declaration_of(operation.kind)
+    if result.is_rolled_back and not declared.changes_size:
+        roll_back(operation, operation.kind, rolled_back_fields(operation))
     if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
-        _roll_back_size(operation, inputs.row)
-    if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
+        roll_back_size(operation, inputs.row)
+    if result.is_permanent and inputs.row.drill_of_id is not None and declared.creates_cluster:
         drills.record_failure(inputs.row, result.error_message, fault=result.restore_fault)
     return operation
 
@@ -87,26 +83,6 @@ def _progress_of(step: OperationStep) -> dict[str, Any]:
 def _takes_size_back(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     """Return whether a rollback includes the size. A cluster that is suspended again tries it when it resumes."""
     return inputs.resize is not None and "lifecycle" not in operation.changes and not is_resize_final(inputs, result)
-
-
-def _roll_back_size(operation: Operation, row: Cluster) -> None:
-    _roll_back(operation, OperationKind.RESIZE, resizes.previous_size_fields(row))
-    if row.is_gaining_replicas and operation.state not in OPEN_STATES:
-        # The engine may refuse to go back, and only an open operation has a deadline and a fallback.
-        steps = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RETIRE_NODES)
-        changes = {"plan_type": [row.size_id, row.previous_size_id]}
-        open_operation(SYSTEM, Cluster.objects.get(pk=row.pk), OperationKind.RESIZE, steps, changes)
-
-
-def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:
-    """Revert the desired state to before a change of this kind, and make the cluster due immediately."""
-    fields = previous | {"start_attempts": 0, "start_after": None, "failures": 0, "failing_since": None}
-    still_open = Operation.objects.filter(cluster=operation.cluster_id, state__in=OPEN_STATES)
-    still_open.update(spec_generation=F("spec_generation") + 1)
-    Cluster.objects.filter(pk=operation.cluster_id).update(
-        spec_generation=F("spec_generation") + 1, due_at=Now(), **fields
-    )
-    audit.record(SYSTEM, action=f"cluster.{kind}_withdrawn", target=operation.cluster)
 
 
 def _steps_of(operation: Operation, result: ReconcileResult) -> list[OperationStep]:
@@ -149,9 +125,7 @@ def _update_step(step: OperationStep, ahead: int, result: ReconcileResult, now: 
     step.attempts += 1 if acted else 0
     if ahead < 0:
         if step.state not in PASSED_STEPS or acted:
-            # The clock process may have delivered a revocation before a worker came to look.
-            # A local disk grows within one reconciliation.
-            has_happened = acted or step.kind in (StepKind.DELIVER_REVOCATION, StepKind.EXPAND_DISK)
+            has_happened = acted or declaration_of_step(step.kind).may_finish_unseen
             step.started_at = step.started_at or (now if has_happened else None)
             step.state = StepState.DONE if step.started_at else StepState.SKIPPED
             step.finished_at, step.waits_for = now, ""

@@ -11,6 +11,7 @@ from django.db.models.functions import Now
 from provisioning import workqueue
 from provisioning.conditions import from_json, to_json
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
+from provisioning.domain.steps import STEPS
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.policy.kinds import declaration_of
 from provisioning.services import backups
@@ -57,9 +58,8 @@ def _build_step(operation: Operation, position: int, kind: StepKind) -> Operatio
 def reopen_operation(operation: Operation) -> None:
     """Give a failed or waiting operation another attempt, with new deadlines."""
     retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
-    # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
-    # An expansion's say that its disk may still arrive.
-    retried_steps.exclude(kind__in=(StepKind.ROLLING_RESTART, StepKind.EXPAND_DISK)).update(attempts=0)
+    keep_attempts = [kind for kind, declared in STEPS.items() if declared.keeps_attempts]
+    retried_steps.exclude(kind__in=keep_attempts).update(attempts=0)
     retried_steps.update(state=StepState.PENDING)
     operation.state = OperationState.RUNNING
     operation.attempts += 1

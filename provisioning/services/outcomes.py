@@ -10,7 +10,6 @@ from provisioning import planner
 from provisioning import selectors as read
 from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
-    OperationKind,
     StepKind,
 )
 from provisioning.domain.spec import ObservedCluster, RestoreFault
@@ -44,6 +43,7 @@ class ReconcileResult:
         is_lasting: waiting does not end the failure, even if it is retried because no change is open.
         is_settled: the operation is complete on the nodes that are left. The action and the error concern the others.
         deadline: the operation's deadline from now on.
+        pauses_deadline: a side operation waits only for a change that keeps its own deadline, so no time counts.
         late_message: the operation has missed its deadline, and shows this. It is no failure of the cluster.
         fails_late: that ends the operation.
         side_results: the results of the operations that run beside the change.
@@ -65,6 +65,7 @@ class ReconcileResult:
     is_lasting: bool = False
     is_settled: bool = False
     deadline: Deadline = field(default_factory=Deadline)
+    pauses_deadline: bool = False
     late_message: str = ""
     fails_late: bool = False
     side_results: Mapping[Operation, ReconcileResult] = field(default_factory=dict)
@@ -91,7 +92,7 @@ class ReconcileResult:
 
     def passes_restore_test(self, inputs: read.ReconcileInput) -> bool:
         """Return whether recording this result would end a restore test with a success."""
-        is_test = inputs.row.drill_of_id is not None and inputs.situation.operation == OperationKind.CREATE
+        is_test = inputs.row.drill_of_id is not None and inputs.declared.creates_cluster
         return is_test and self.is_complete
 
     def as_failed_restore(self, message: str, fault: RestoreFault | None = None) -> ReconcileResult:

@@ -10,7 +10,6 @@ from provisioning.conditions import (
 )
 from provisioning.domain.enums import (
     ConditionType,
-    OperationKind,
     OperationState,
     StepKind,
     is_true,
@@ -63,11 +62,12 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
 
 
 def _write_side_operation(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> None:
-    if operation.kind == OperationKind.BACK_UP:
+    declared = declaration_of(operation.kind)
+    if declared.only_backs_up:
         _write_backup(inputs, result)
     written = write_progress(operation.pk, inputs, result)
-    if written and (written.kind, written.state) == (OperationKind.EXPAND_DISK, OperationState.SUCCEEDED):
-        requested_disks.record_arrival(inputs.row, written.changes["disk_mib"][1])
+    if written and written.state == OperationState.SUCCEEDED and declared.on_success:
+        declared.on_success(inputs, written)
 
 
 def _has_caught_up(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
@@ -83,11 +83,7 @@ def _mark_damaged_backups(inputs: read.ReconcileInput, result: ReconcileResult) 
     if result.observed is not None:
         backup_damage.record_reported(inputs.row, result.observed.damaged_backups)
     is_unusable = result.restore_fault is RestoreFault.BACKUP_UNUSABLE
-    if (
-        is_unusable
-        and declaration_of(inputs.situation.operation).reads_backup
-        and inputs.row.data_source_id is not None
-    ):
+    if is_unusable and inputs.declared.reads_backup and inputs.row.data_source_id is not None:
         backup_damage.record_unusable(inputs.row.data_source_id)
 
 
@@ -111,10 +107,12 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
     row = inputs.row
     if row.is_rolling_out or row.previous_release_id is not None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
-    if declaration_of(operation.kind).reads_backup and row.data_source_id is not None:
+    declared = declaration_of(operation.kind)
+    if declared.reads_backup and row.data_source_id is not None:
         backup_damage.record_restored(row.data_source_id)
-    requested_disks.forget_requests(row, operation)
+    if declared.on_success:
+        declared.on_success(inputs, operation)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
-    if operation.kind == OperationKind.CREATE and is_measured:
+    if declared.creates_cluster and is_measured:
         drills.record_success(row, inputs.now)

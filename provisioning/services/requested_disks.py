@@ -12,7 +12,6 @@ from provisioning.domain.enums import OPEN_STATES, OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.policy.kinds import declaration_of
 from provisioning.policy.ranks import is_leaving_region
 from provisioning.selectors import ReconcileInput
 from provisioning.selectors.quota import IS_REFUSED, select_requested_disks
@@ -31,13 +30,21 @@ def record_request(operation: Operation) -> None:
     operation.steps.filter(attempts=0).update(attempts=1)
 
 
-def forget_requests(row: Cluster, change: Operation) -> None:
-    """Forget the requests that a successful change has made void, by new volumes or by a larger size."""
-    steps = OperationStep.objects.filter(operation__cluster=row, kind=StepKind.EXPAND_DISK)
-    if declaration_of(change.kind).changes_region:
-        steps.filter(operation__created_at__lte=change.created_at).update(attempts=0)
-    elif change.kind == OperationKind.RESIZE:
-        steps.filter(operation__changes__disk_mib__1__lte=row.size.disk_mib).update(attempts=0)
+def record_expansion(inputs: ReconcileInput, expansion: Operation) -> None:
+    """Give the cluster the disk of an expansion that has succeeded."""
+    record_arrival(inputs.row, expansion.changes["disk_mib"][1])
+
+
+def forget_earlier_requests(inputs: ReconcileInput, move: Operation) -> None:
+    """Forget the requests for the volumes that a cluster has left behind in another region."""
+    steps = OperationStep.objects.filter(operation__cluster=inputs.row, kind=StepKind.EXPAND_DISK)
+    steps.filter(operation__created_at__lte=move.created_at).update(attempts=0)
+
+
+def forget_smaller_requests(inputs: ReconcileInput, _resize: Operation) -> None:
+    """Forget the requests that a larger size has made void."""
+    steps = OperationStep.objects.filter(operation__cluster=inputs.row, kind=StepKind.EXPAND_DISK)
+    steps.filter(operation__changes__disk_mib__1__lte=inputs.row.size.disk_mib).update(attempts=0)
 
 
 def forget_refusals(row: Cluster) -> None:

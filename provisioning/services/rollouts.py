@@ -14,7 +14,7 @@ from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.policy.actions import DISCARDED_WORK, has_known_fault, rollback_discards_work
-from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_TIMEOUT
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_TIMEOUT, declaration_of
 
 # Start attempts are reset, so that only failures during this rollout count against it.
 START_FIELDS: Mapping[str, Any] = {
@@ -33,7 +33,7 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
         return {}
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
-    if operation.kind != OperationKind.RESTORE_BACKUP:
+    if not declaration_of(operation.kind).restores_in_place:
         return {"release_id": before["release"], "previous_release_id": None, **END_FIELDS}
     # Only changed fields are recorded. The source is absent if the same backup was restored twice.
     names = {
@@ -86,7 +86,7 @@ def _warn_of_discarded_work(row: Cluster, operation: Operation) -> str:
     has_restarted = row.rollout_deadline is not None
     if not has_restarted or not rollback_discards_work(kind, nodes=row.size.nodes):
         return ""
-    if kind is OperationKind.RESTORE_BACKUP:
+    if declaration_of(kind).restores_in_place:
         return f"The restore is rolled back. {DISCARDED_WORK}"
     return f"The upgrade is rolled back. {DISCARDED_WORK}"
 
@@ -104,7 +104,7 @@ def find_start_of_fault(inputs: read.ReconcileInput, observed: ObservedCluster |
 
 def _has_served_restored_data(inputs: read.ReconcileInput) -> bool:
     row = inputs.row
-    if inputs.situation.operation is not OperationKind.RESTORE_BACKUP or row.rollout_deadline is None:
+    if not inputs.declared.restores_in_place or row.rollout_deadline is None:
         return False
     # A retry or a region's outage extends the deadline, so the steps may know of an earlier start.
     kinds = (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)

@@ -17,11 +17,11 @@ from billing.enums import BudgetAction
 from billing.selectors.budgets import list_armed_budgets, list_suspension_orders
 from billing.services import budget_evaluation
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OPEN_STATES, OperationKind, SuspensionReason
+from provisioning.domain.enums import OPEN_STATES, SuspensionReason
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, SuspensionState
 from provisioning.policy.confirmations import needs_confirmation
-from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS
+from provisioning.policy.kinds import list_kinds
 from provisioning.policy.suspensions import Suspension, choose_suspension
 from provisioning.selectors import suspensions as read
 from provisioning.services import stale_database
@@ -148,7 +148,7 @@ def _must_keep_running(cluster: Cluster) -> bool:
     """Return whether a suspension would cancel a backup or a decision, or stop the nodes that survived a loss."""
     if read.runs_for_last_backup(cluster):
         return True
-    kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE, *ROLLOUT_KINDS, *MOVE_KINDS)
+    kinds = list_kinds(lambda declared: declared.defers_suspension or declared.is_rollout or declared.changes_region)
     return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
 
 

@@ -241,6 +241,11 @@ def restore_backup(
     )
 
 
+def purge_cluster(*, actor: Actor, cluster_id: UUID) -> Operation:
+    """Delete a cluster without an undo window. A cancelled creation has nothing to keep."""
+    return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
+
+
 @transaction.atomic
 def request_deletion(
     *, actor: Actor, cluster_id: UUID, expected_generation: int | None = None, purge: bool = False

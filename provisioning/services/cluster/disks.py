@@ -11,6 +11,7 @@ from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation
 from provisioning.policy import Change
+from provisioning.policy.kinds import NO_OP_KIND
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.validating import limits, spending
 from provisioning.services.validating.ceilings import clean_disk
@@ -44,7 +45,7 @@ def _validate(actor: Actor, row: Cluster, disk_gib: int) -> ValidatedChange:
     disk_mib = clean_disk(row, disk_gib, field="disk_gib")
     if disk_mib == row.disk_mib:
         _require_arrival(row)
-        return ValidatedChange(OperationKind.UPDATE, {}, {}, steps=())
+        return ValidatedChange(NO_OP_KIND, {}, {}, steps=())
     if not row.was_healthy or row.is_recovering:
         raise OperationInProgress("The disk can be expanded once the cluster has run in its region.")
     limits.require_capacity_to_resize(row, row.size, disk_mib)

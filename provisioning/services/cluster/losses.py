@@ -1,4 +1,7 @@
-"""What a change deletes, leaves unguarded, or does not bring back. Previews show it."""
+"""What a change deletes, leaves unguarded, or does not bring back. Previews show it.
+
+A kind of operation names its `find_for_…` function in its declaration.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from datetime import timedelta
 from django.db.models.functions import Now
 
 from provisioning import policy
-from provisioning.domain.enums import BackupState, OperationKind, StepKind
+from provisioning.domain.enums import BackupState, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.models import Backup, Cluster, Operation, Size
@@ -58,39 +61,69 @@ class Losses:
 
 def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
     """Return what an operation that has not begun would lose."""
-    row = operation.cluster
-    changes = operation.changes
-    if row.drill_of_id is not None:
+    hook = declaration_of(operation.kind).find_losses
+    if hook is None or operation.cluster.drill_of_id is not None:
         return Losses()
-    match operation.kind:
-        case OperationKind.UPDATE | OperationKind.SET_ARCHIVE:
-            count = count_lost_backups(row, changes)
-            effects = policy.destructive_settings(changes, lost_backups=count).values()
-            return Losses((*effects, *_describe_backups(count, "as new ones complete")), count)
-        case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
-            count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
-            return Losses(_describe_backups(count, "with the cluster"), count)
-        case OperationKind.DELETE:
-            return Losses((*_describe_interrupted_rollout(row), *_describe_deletion(row, steps)))
-        case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
-            secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
-            offsets = _OFFSETS_OFFERED if supports(row.release_id, Feature.SOURCE_REWINDS) else _OFFSETS_STAY
-            return Losses((*_describe_restore(row), offsets, *secrets, *_describe_departures(row)))
-        case OperationKind.CREATE if row.data_source_id is not None:
-            lost = (
-                (_PAUSED, _SECRETS_COPIED)
-                if _restores_history(row)
-                else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
-            )
-            return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS, *_describe_departures(row)))
-        case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
-            return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(row, *changes["plan_type"])))
-        case OperationKind.REVOKE_ACCESS if limits := describe_revocation_limits(row):
-            return Losses((limits,))
-        case OperationKind.MOVE | OperationKind.RECOVER:
-            return Losses(describe_move(row, changes["region"][1], is_recovery=StepKind.FENCE in steps))
-        case _:
-            return Losses()
+    losses: Losses = hook(operation, steps)
+    return losses
+
+
+def find_for_settings(operation: Operation, _steps: Sequence[StepKind]) -> Losses:
+    """Return the safeguards that new settings remove, and the backups that a new schedule deletes."""
+    count = count_lost_backups(operation.cluster, operation.changes)
+    effects = policy.destructive_settings(operation.changes, lost_backups=count).values()
+    return Losses((*effects, *_describe_backups(count, "as new ones complete")), count)
+
+
+def find_for_deletion(operation: Operation, steps: Sequence[StepKind]) -> Losses:
+    """Return what no backup keeps. Without an undo window, the backups themselves are lost."""
+    row = operation.cluster
+    if StepKind.UNDO_WINDOW in steps:
+        return Losses((*_describe_interrupted_rollout(row), *_describe_deletion(row, steps)))
+    count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
+    return Losses(_describe_backups(count, "with the cluster"), count)
+
+
+def find_for_restore(operation: Operation, _steps: Sequence[StepKind]) -> Losses:
+    """Return what a restore in place does not bring back."""
+    row = operation.cluster
+    if not supports(row.release_id, Feature.VIEW) or not row.is_rolling_out:
+        return Losses()
+    secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
+    offsets = _OFFSETS_OFFERED if supports(row.release_id, Feature.SOURCE_REWINDS) else _OFFSETS_STAY
+    return Losses((*_describe_restore(row), offsets, *secrets, *_describe_departures(row)))
+
+
+def find_for_creation(operation: Operation, _steps: Sequence[StepKind]) -> Losses:
+    """Return how a cluster that is created from a backup differs from the original."""
+    row = operation.cluster
+    if row.data_source_id is None:
+        return Losses()
+    if _restores_history(row):
+        lost = (_PAUSED, _SECRETS_COPIED)
+    else:
+        lost = (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
+    return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS, *_describe_departures(row)))
+
+
+def find_for_resize(operation: Operation, _steps: Sequence[StepKind]) -> Losses:
+    """Return what a larger layout pauses, and what a smaller disk deletes."""
+    row, changes = operation.cluster, operation.changes
+    if "plan_type" not in changes or not supports(row.release_id, Feature.VIEW):
+        return Losses()
+    return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(row, *changes["plan_type"])))
+
+
+def find_for_revocation(operation: Operation, _steps: Sequence[StepKind]) -> Losses:
+    """Return what a revocation does not reach."""
+    limits = describe_revocation_limits(operation.cluster)
+    return Losses((limits,)) if limits else Losses()
+
+
+def find_for_move(operation: Operation, steps: Sequence[StepKind]) -> Losses:
+    """Return what a cluster leaves behind in its region."""
+    target = operation.changes["region"][1]
+    return Losses(describe_move(operation.cluster, target, is_recovery=StepKind.FENCE in steps))
 
 
 def _restores_history(row: Cluster) -> bool:

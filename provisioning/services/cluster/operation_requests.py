@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
 from uuid import UUID
 
 from django.db import transaction
@@ -21,8 +19,6 @@ from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.services import drills, orphans
 from provisioning.services.backups import purge_backups, request_backup
 from provisioning.services.changes import apply_change
-from provisioning.services.cluster import disks
-from provisioning.services.cluster.clusters import request_deletion, resume_cluster, suspend_cluster, undo_deletion
 from provisioning.services.cluster.undo import (
     soft_delete_cluster,
     validate_rollback,
@@ -32,14 +28,6 @@ from provisioning.services.operations import make_due, make_due_beside, reopen_o
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
-
-# The service of each kind that a declaration names as its undo. A cancelled creation has nothing to keep.
-_OPPOSITE_REQUESTS: dict[OperationKind, Callable[..., Operation]] = {
-    OperationKind.DELETE: partial(request_deletion, purge=True),
-    OperationKind.UNDO_DELETION: undo_deletion,
-    OperationKind.SUSPEND: suspend_cluster,
-    OperationKind.RESUME: resume_cluster,
-}
 
 
 @transaction.atomic
@@ -56,10 +44,11 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if operation.cluster.drill_of_id is not None:
         audit.record(actor, action="operation.cancelled", target=operation)
         return drills.delete_copy(operation.cluster, error_code="cancelled", message="The restore test was cancelled.")
-    undo = declaration_of(kind).undo
-    if isinstance(undo, OperationKind):
-        return _OPPOSITE_REQUESTS[undo](actor=actor, cluster_id=cluster_id)
-    if undo is Undo.ROLL_BACK:
+    declared = declaration_of(kind)
+    if declared.request_undo:
+        opposite: Operation = declared.request_undo(actor=actor, cluster_id=cluster_id)
+        return opposite
+    if declared.undo is Undo.ROLL_BACK:
         validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
         return apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
     return _abandon(actor, operation)
@@ -80,8 +69,7 @@ def _make_due_for(operation: Operation) -> None:
 def _abandon(actor: Actor, operation: Operation) -> Operation:
     """Cancel an operation that has not changed the desired state. The clock process removes its partial results."""
     _make_due_for(operation)
-    nouns: dict[str, str] = {OperationKind.BACK_UP: "backup", OperationKind.EXPAND_DISK: "expansion"}
-    message = f"The {nouns.get(operation.kind, operation.kind)} was cancelled."
+    message = f"The {declaration_of(operation.kind).noun} was cancelled."
     supersede_operations(operation.cluster, error_code="cancelled", message=message, only=Q(pk=operation.pk))
     audit.record(actor, action="operation.cancelled", target=operation)
     operation.refresh_from_db()
@@ -125,10 +113,11 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     """
     operation = _lock_operation(actor, operation_id, Control.RETRY)
     row = operation.cluster
-    if operation.state == OperationState.FAILED and operation.kind == OperationKind.EXPAND_DISK:
-        disks.check_retry(actor, operation)
+    declared = declaration_of(operation.kind)
+    if operation.state == OperationState.FAILED and declared.check_retry:
+        declared.check_retry(actor, operation)
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
-        request_backup(row, declaration_of(operation.kind).backup_first or BackupReason.MANUAL)
+        request_backup(row, declared.backup_first or BackupReason.MANUAL)
     _make_due_for(operation)
     reopen_operation(operation)
     audit.record(

@@ -19,18 +19,17 @@ from provisioning.domain.enums import (
 from provisioning.domain.health import describe_missing
 from provisioning.domain.releases import is_managed
 from provisioning.domain.sizing import CEILINGS
+from provisioning.domain.steps import declaration_of_step
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy.declaration import Need, Rank
-from provisioning.policy.kinds import declaration_of
+from provisioning.policy.kinds import advise_undo, declaration_of
+from provisioning.policy.undo_advice import UndoFacts
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
 from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room
 from provisioning.services.cluster.sleep_warnings import describe_end_of_sleep, warn_of_sleep, will_sleep
 from provisioning.services.cluster.undo import (
     DRILL_UNDO_TEXT,
-    describe_undo,
-    is_partly_reversible,
-    is_reversible,
 )
 from provisioning.services.operations import Changes
 from provisioning.services.rollouts import plan_interruption
@@ -38,8 +37,6 @@ from provisioning.services.validating.release_changes import can_change_back
 from tenants.actor import Actor
 
 # Steps during which clients cannot reach the engine.
-INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE, StepKind.FREEZE})
-
 _is_previewing = ContextVar("is_previewing", default=False)
 
 
@@ -99,7 +96,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     asks_for_sleep = bool(arguments.get("sleeps_when_unused"))
-    if not steps and not operation.changes and kind is OperationKind.UPDATE:
+    if not steps and not operation.changes and declaration_of(kind).completes_at_once:
         reasons = warn_of_sleep(operation, asks_for_sleep=asks_for_sleep)
         return Preview((), {}, is_reversible=True, warnings=tuple(reasons))
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
@@ -118,11 +115,12 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     usual = read.baselines_of(operation.organization_id)
     baselines = [usual[step] for step in steps]
     is_archiving = operation.cluster.archive_days > 0
-    how_to_undo = describe_undo(
-        kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
+    facts = UndoFacts(
+        steps=steps, changes=operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
     )
+    advice = advise_undo(kind, facts)
     losses = find_losses(operation, steps)
-    can_undo = is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release)
+    can_undo, how_to_undo = advice.is_reversible, advice.text
     if can_undo and losses.backups:
         can_undo, how_to_undo = False, "You can change the settings back, but that brings back no deleted backup."
     before = load_footprint(operation.cluster_id)
@@ -136,8 +134,8 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),
         is_reversible=can_undo,
-        is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
-        interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
+        is_partly_reversible=advice.is_partly_reversible,
+        interrupts_engine=not is_drill and any(declaration_of_step(step).interrupts_clients for step in steps),
         expected_seconds=sum(baseline.median for baseline in baselines if baseline),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",

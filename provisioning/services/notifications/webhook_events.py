@@ -9,6 +9,7 @@ from typing import Any
 
 from provisioning.domain.enums import OperationKind, OperationState
 from provisioning.models import Backup, Cluster, Operation
+from provisioning.policy.kinds import declaration_of
 from tenants.services.webhooks.incidents import end_for_cluster
 from tenants.services.webhooks.outbox import Event, queue_events
 
@@ -19,15 +20,17 @@ def announce_operation(row: Cluster, operation: Operation) -> None:
         data = {"id": operation.pk, "kind": operation.kind, "error_code": operation.error_code or None}
         _announce(Event(f"operation.{operation.state}"), row, operation=data)
     # A restore test's copy is deleted right after its failure, which somebody must still look at.
-    if (operation.kind, operation.state, row.drill_of_id) == (OperationKind.DELETE, OperationState.SUCCEEDED, None):
+    is_deleted = declaration_of(operation.kind).deletes_cluster and operation.state == OperationState.SUCCEEDED
+    if is_deleted and row.drill_of_id is None:
         end_for_cluster(row.organization_id, row.pk)
 
 
 def announce_request(row: Cluster, kind: OperationKind) -> None:
     """Page nobody about an unhealthy cluster while its deletion can be undone, and again if it is undone."""
-    if kind == OperationKind.DELETE and row.is_announced_unhealthy and row.drill_of_id is None:
+    declared = declaration_of(kind)
+    if declared.deletes_cluster and row.is_announced_unhealthy and row.drill_of_id is None:
         end_for_cluster(row.organization_id, row.pk)
-    elif kind == OperationKind.UNDO_DELETION and row.is_announced_unhealthy:
+    elif declared.undoes_deletion and row.is_announced_unhealthy:
         announce_health(row, is_unhealthy=True)
 
 

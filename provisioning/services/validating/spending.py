@@ -30,6 +30,7 @@ from provisioning.domain.enums import OperationKind
 from provisioning.domain.sizing import CEILINGS, GROWTH_ACTOR
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import footprint_of, highest_footprint_of, load_footprint, load_standing_footprints
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
@@ -86,15 +87,16 @@ def check_change(
 ) -> None:
     """Check a validated change of a locked cluster, by what it writes. So a new kind of change needs no call."""
     lifecycle = fields.get("lifecycle", row.lifecycle)
+    declared = declaration_of(kind)
     after = None
-    if changes and kind is not OperationKind.SUSPEND and ("size" in fields or "lifecycle" in fields):
+    if changes and not declared.despite_costs and ("size" in fields or "lifecycle" in fields):
         disk_mib = fields.get("expanded_disk_mib", row.expanded_disk_mib)
         after = footprint_of(fields.get("size", row.size), disk_mib, is_running=lifecycle == Lifecycle.RUNNING)
     elif "disk_mib" in changes:
         after = footprint_of(row.size, changes["disk_mib"][1])
     if ceilings := {name: fields[name] for name in CEILINGS if name in fields}:
         _check_ceilings(actor, row, ceilings)
-    adds_backups = kind is OperationKind.BACK_UP or _keeps_more_backups(changes)
+    adds_backups = declared.only_backs_up or _keeps_more_backups(changes)
     if after or adds_backups:
         _check(actor, row, after, adds_backups=adds_backups)
 
