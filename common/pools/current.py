@@ -65,9 +65,9 @@ def enter(pool: Pool, *, target: str = "", region: str = "", is_read: bool = Fal
 
 
 def record_outcome(target: str, *, has_timed_out: bool) -> None:
-    """Tell the target's circuit breaker how a call has ended."""
+    """Tell the target's circuit breaker how a call has ended. A quick failure holds no thread, and counts as none."""
     if request := _request.get():
-        request.breaker.record(target, has_timed_out=has_timed_out)
+        request.breaker.record(target, has_responded=not has_timed_out)
 
 
 def is_repeated() -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from concurrent.futures import wait
 from dataclasses import dataclass, field
 
-from common.pools.breaker import TimeoutBreaker
+from common.circuit_breaker import CircuitBreaker
 from common.pools.errors import NoSlot, NotResponding, ShareUsedUp
 from common.pools.scheduler import SlotHolder, SlotScheduler
 from common.pools.sizes import AUTHENTICATED, DOWNLOADS, WAITING_POOLS, Pool, SlotLimit
@@ -39,7 +39,7 @@ class PooledRequest(SlotHolder):
     """
 
     scheduler: SlotScheduler
-    breaker: TimeoutBreaker
+    breaker: CircuitBreaker
     can_repeat: bool = False
     is_admitted: bool = False
     deferred_by: set[Pool] = field(default_factory=set)
@@ -65,9 +65,11 @@ class PooledRequest(SlotHolder):
         wanted = pool.limits_for(self.organization, target, region)
         if pool is not DOWNLOADS:
             wanted |= {limit for limit in self.held if limit.pool in WAITING_POOLS and limit.pool is not pool}
-        if not self.breaker.has_recent_timeout(target):
+        if not self.breaker.is_failing(target):
             self._take(pool, wanted, may_wait=may_wait)
-        elif self.breaker.is_open(target) or not self.scheduler.exchange(self, wanted | pool.limits_for_retry(target)):
+        elif self.breaker.seconds_open(target) or not self.scheduler.exchange(
+            self, wanted | pool.limits_for_retry(target)
+        ):
             raise NotResponding("A server that this request needs is not responding. Try again in a few seconds.")
 
     def release(self) -> None:

@@ -11,7 +11,7 @@ from functools import partial
 from django.db import connections
 from hypercorn.typing import HTTPScope
 
-from common.pools.breaker import TimeoutBreaker
+from common.circuit_breaker import CircuitBreaker
 from common.pools.current import running
 from common.pools.pacing import CpuPacer
 from common.pools.request import PooledRequest, RequestDeferred
@@ -29,7 +29,8 @@ class RequestDispatcher:
 
     def __init__(self) -> None:
         self._scheduler = SlotScheduler()
-        self._breaker = TimeoutBreaker()
+        # After a timeout, a target gets no call at first, and then one at a time until it responds or is forgotten.
+        self._breaker = CircuitBreaker(open_seconds=5, forget_after_seconds=30)
         self._pacer = CpuPacer()
         self._connected_threads = ThreadPoolExecutor(CONNECTED_THREADS, thread_name_prefix="request")
         self._free_connected_threads = asyncio.Semaphore(CONNECTED_THREADS)

@@ -1,4 +1,4 @@
-"""A circuit breaker that keeps an unreachable region from occupying all threads of a process.
+"""Lets one reconciliation at a time probe an unreachable region, so that it does not occupy all threads.
 
 A call to an unresponsive API server blocks for seconds, in a thread that could serve other regions.
 """
@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from threading import Lock
 
+from common.circuit_breaker import CircuitBreaker
 from provisioning.errors import RegionUnreachable
 
 # A rejected caller retries after this delay, by which time the probe has succeeded or timed out.
@@ -20,7 +21,7 @@ class RegionBreaker:
 
     def __init__(self) -> None:
         self._lock = Lock()
-        self._unreachable: set[str] = set()
+        self._breaker = CircuitBreaker()
         self._probing: set[str] = set()
 
     @contextmanager
@@ -31,7 +32,7 @@ class RegionBreaker:
             RegionUnreachable: the last call got no response, and another thread is probing the region.
         """
         with self._lock:
-            is_probe = region in self._unreachable
+            is_probe = self._breaker.is_failing(region)
             if is_probe and region in self._probing:
                 raise RegionUnreachable("The region is not responding.", retry_after_seconds=RETRY_SECONDS)
             if is_probe:
@@ -44,9 +45,6 @@ class RegionBreaker:
             raise
         finally:
             with self._lock:
-                if is_unreachable:
-                    self._unreachable.add(region)
-                else:
-                    self._unreachable.discard(region)
+                self._breaker.record(region, has_responded=not is_unreachable)
                 if is_probe:
                     self._probing.discard(region)

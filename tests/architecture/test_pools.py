@@ -6,7 +6,7 @@ import pytest
 import urllib3
 
 from common import pools
-from common.pools.breaker import TimeoutBreaker
+from common.circuit_breaker import CircuitBreaker
 from common.pools.current import running
 from common.pools.request import PooledRequest
 from common.pools.scheduler import SlotScheduler
@@ -52,7 +52,7 @@ def test_every_route_waits_within_its_organizations_share(resources, hung_ports,
     monkeypatch.setattr(socket, "getaddrinfo", resolve_locally)
     monkeypatch.setattr(socket.socket, "connect", record)
     for method, route in list_requests():
-        request = PooledRequest(scheduler=SlotScheduler(), breaker=TimeoutBreaker())
+        request = PooledRequest(scheduler=SlotScheduler(), breaker=CircuitBreaker())
         request.scheduler.exchange(request, frozenset({GENERAL.total}))
         connections.clear()
         with rolled_back(), running(request):

@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 from hypercorn.app_wrappers import WSGIWrapper
 
-from common import pools
-from common.pools import breaker, request, scheduler
+from common import circuit_breaker, pools
+from common.pools import request, scheduler
 from common.pools.current import repeatable
 from common.pools.sizes import AUTHENTICATED, MAX_THREADS, WAITING_POOLS
 from config import asgi
@@ -171,11 +171,11 @@ def test_a_request_that_cannot_wait_is_refused(web, monkeypatch, cause):
 
 def test_a_target_that_has_timed_out_is_refused_and_then_gets_one_call_at_a_time(web, monkeypatch):
     async def scenario():
-        monkeypatch.setattr(breaker, "monotonic", lambda: 0)
+        monkeypatch.setattr(circuit_breaker, "monotonic", lambda: 0)
         await web.send(lambda: pools.record_outcome("hung", has_timed_out=True))
         assert await web.call("acorn", pools.CLUSTERS, target="hung") == 503
         assert await web.call("acorn", pools.CLUSTERS, target="healthy") == 200
-        monkeypatch.setattr(breaker, "monotonic", lambda: 6)
+        monkeypatch.setattr(circuit_breaker, "monotonic", lambda: 6)
         retry = web.call("acorn", pools.CLUSTERS, hangs=True, target="hung")
         await wait_for_slots(pools.CLUSTERS, 1, 0)
         assert await web.call("acorn", pools.CLUSTERS, target="hung") == 503

@@ -7,8 +7,7 @@ import httpx
 import pytest
 from django.db import transaction
 
-from common import pools
-from common.pools import breaker
+from common import circuit_breaker, pools
 from config import asgi
 from config.web import dispatch
 from provisioning import services
@@ -62,7 +61,7 @@ def test_searches_in_a_hung_cluster_hold_up_no_token_probe_or_list(committed, mo
     # The test ends the wait, which then counts as a timeout.
     monkeypatch.setattr(view, "connect", connect_patiently)
     monkeypatch.setattr(view, "_TIMED_OUT_FRACTION", 0)
-    monkeypatch.setattr(breaker, "monotonic", lambda: 0)
+    monkeypatch.setattr(circuit_breaker, "monotonic", lambda: 0)
 
     async def scenario():
         async with connect() as web:

@@ -6,7 +6,7 @@ from itertools import count
 import pytest
 from django.db import connection
 
-from common.pools.breaker import TimeoutBreaker
+from common.circuit_breaker import CircuitBreaker
 from common.pools.pacing import CpuPacer
 from common.pools.request import PooledRequest
 from common.pools.scheduler import SlotScheduler
@@ -85,7 +85,7 @@ def test_a_change_never_pauses_with_its_locks_and_a_probe_not_at_all(monkeypatch
         connection.cursor().execute("SELECT 1")
         events.append("done")
 
-    request = PooledRequest(organization, scheduler=SlotScheduler(), breaker=TimeoutBreaker())
+    request = PooledRequest(organization, scheduler=SlotScheduler(), breaker=CircuitBreaker())
     pacing.run_paced(respond, request, pacer, is_read=is_read)
 
     assert events == expected

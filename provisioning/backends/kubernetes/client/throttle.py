@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from common.circuit_breaker import CircuitBreaker
 from common.errors import Temporary
 from provisioning.backends.kubernetes.settings import RequestBudget
 from provisioning.errors import RegionUnreachable
@@ -19,6 +20,8 @@ MAX_WAIT_SECONDS = 5.0
 FAILURES_TO_OPEN = 3
 OPEN_SECONDS = 5.0
 MAX_OPEN_SECONDS = 60.0
+# Each throttle has one target.
+_SERVER = "api-server"
 
 Clock = Callable[[], float]
 
@@ -36,8 +39,10 @@ class Throttle:
         self._slots = threading.BoundedSemaphore(budget.max_concurrent)
         self._tokens = float(budget.burst)
         self._filled_at = clock()
-        self._blocked_until = 0.0
-        self._failures = 0
+        self._paused_until = 0.0
+        self._breaker = CircuitBreaker(
+            failures_to_open=FAILURES_TO_OPEN, open_seconds=OPEN_SECONDS, max_open_seconds=MAX_OPEN_SECONDS, clock=clock
+        )
 
     @contextmanager
     def request_slot(self) -> Iterator[None]:
@@ -57,10 +62,13 @@ class Throttle:
 
     def take_token(self) -> None:
         """Take a token from the bucket, waiting if necessary. Raises the same errors as `request_slot`."""
+        if seconds := self._breaker.seconds_open(_SERVER):
+            raise RegionUnreachable("The region is not responding.", retry_after_seconds=seconds, internal="breaker")
         with self._lock:
             now = self._clock()
-            if now < self._blocked_until:
-                raise self._blocked_error(self._blocked_until - now)
+            if now < self._paused_until:
+                message = "The region's API server asked Flowplane to slow down."
+                raise Temporary(message, retry_after_seconds=self._paused_until - now)
             filled = self._tokens + (now - self._filled_at) * self._budget.per_second
             self._tokens, self._filled_at = min(filled, float(self._budget.burst)), now
             wait_seconds = max(0.0, (1 - self._tokens) / self._budget.per_second)
@@ -72,30 +80,13 @@ class Throttle:
 
     def record_response(self) -> None:
         """Reset the failure count after a response."""
-        with self._lock:
-            self._failures = 0
+        self._breaker.record(_SERVER, has_responded=True)
 
     def record_failure(self) -> None:
-        """Count a request that got no response.
-
-        From the third consecutive failure on, the circuit breaker opens, for longer each time. The first request after
-        that period probes the region.
-        """
-        with self._lock:
-            # The requests that were in flight together have all met the same fault.
-            if self._failures >= FAILURES_TO_OPEN and self._clock() < self._blocked_until:
-                return
-            self._failures += 1
-            excess = self._failures - FAILURES_TO_OPEN
-            if excess >= 0:
-                self._blocked_until = self._clock() + min(OPEN_SECONDS * 2 ** min(excess, 10), MAX_OPEN_SECONDS)
+        """Count a request that got no response. The first request after the breaker's pause probes the region."""
+        self._breaker.record(_SERVER, has_responded=False)
 
     def pause(self, seconds: float) -> None:
         """Reject this process's requests for the pause that the region requested."""
         with self._lock:
-            self._blocked_until = max(self._blocked_until, self._clock() + min(seconds, MAX_OPEN_SECONDS))
-
-    def _blocked_error(self, seconds: float) -> Temporary:
-        if self._failures >= FAILURES_TO_OPEN:
-            return RegionUnreachable("The region is not responding.", retry_after_seconds=seconds, internal="breaker")
-        return Temporary("The region's API server asked Flowplane to slow down.", retry_after_seconds=seconds)
+            self._paused_until = max(self._paused_until, self._clock() + min(seconds, MAX_OPEN_SECONDS))
