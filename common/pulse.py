@@ -3,7 +3,7 @@
 `python common/pulse.py FILE SECONDS` is the probe. It exits with 0 if the heartbeat is at most SECONDS old. It uses
 only the standard library, because it runs every few seconds and starting Django takes a second of CPU.
 
-A heartbeat means that the clock process reached its next periodic task, that the watch process still watches all its
+A heartbeat means that the clock process can start its urgent jobs, that the watch process still watches all its
 regions, or that the worker is not stuck (`WorkerLiveness`). Heartbeats continue during a server outage, because a
 restart would not fix it.
 """

@@ -32,7 +32,7 @@ CONFIGURATION = """\
 listen_addresses = ''
 unix_socket_directories = '{socket_folder}'
 unix_socket_permissions = 0700
-# Each thread may hold one: up to 38 in the web process, and about 30 in the clock process.
+# Each thread may hold one: up to 38 in the web process, and up to 30 in the clock process.
 max_connections = 100
 shared_buffers = 32MB
 max_wal_size = 256MB

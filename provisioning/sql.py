@@ -16,10 +16,9 @@ from itertools import islice
 from typing import Any
 
 import psycopg
-from django.db import DEFAULT_DB_ALIAS, InterfaceError, OperationalError, connection
+from django.db import DEFAULT_DB_ALIAS, connection
 from django.db.models import F, Field, Func, IntegerField, Model
 from django.db.models.expressions import Combinable, DatabaseDefault
-from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
 from provisioning.domain.releases import MANAGED_PATTERN
 from provisioning.policy.kinds import SIDE_KINDS
@@ -27,16 +26,6 @@ from tenants.actor import Actor
 
 # A cluster is quarantined after this many consecutive worker crashes.
 MAX_WORKER_CRASHES = 3
-
-
-def is_unavailable(error: BaseException) -> bool:
-    """Return whether a statement failed because the database is down, is read-only, or closed the session.
-
-    Such an error is not caused by a row, and the connection may be lost. Django reports the last two cases as
-    `InternalError`, which it also raises for bad rows and bugs, so the cause is checked.
-    """
-    causes = (IdleInTransactionSessionTimeout, ReadOnlySqlTransaction)
-    return isinstance(error, OperationalError | InterfaceError) or isinstance(error.__cause__, causes)
 
 
 # A claim always compares this many of the oldest due rows. Up to this backlog, the fair order is exact.

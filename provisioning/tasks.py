@@ -11,7 +11,7 @@ from django.db import DatabaseError, InterfaceError
 
 from provisioning import reconciler, workqueue
 from provisioning.reconciler import periodic
-from provisioning.sql import is_unavailable
+from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__name__)
 

@@ -27,6 +27,7 @@ from common.errors import ControlPlaneError
 from tenants import tokens
 from tenants.db_time import database_now
 from tenants.models import Departure, MailKind, OutgoingMail
+from tenants.periodic import isolating
 from tenants.recovery import may_recover
 
 log = logging.getLogger(__name__)
@@ -109,26 +110,30 @@ def deliver(mail_id: UUID) -> bool:
     return _attempt(mail_id) is DeliveryResult.SENT
 
 
+def query_overdue() -> QuerySet[OutgoingMail]:
+    """Return the mails whose task was lost or whose last attempt has failed, the oldest first."""
+    due = OutgoingMail.objects.filter(due_at__lte=Now() - POLL_GRACE)
+    return due.exclude(kind__in=BULK_KINDS).order_by("due_at")
+
+
 def deliver_overdue(limit: int) -> int:
     """Send overdue mails, oldest first, and return how many were sent. Calls the mail server.
 
     Stops at the first server failure, so an unresponsive server costs one timeout instead of `limit`.
     """
-    overdue = (
-        OutgoingMail.objects.filter(due_at__lte=Now() - POLL_GRACE).exclude(kind__in=BULK_KINDS).order_by("due_at")
-    )
     sent = 0
-    for mail_id in list(overdue.values_list("pk", flat=True)[:limit]):
-        result = _attempt(mail_id)
-        if result is DeliveryResult.SERVER_UNAVAILABLE:
-            break
-        sent += result is DeliveryResult.SENT
+    for mail_id in list(query_overdue().values_list("pk", flat=True)[:limit]):
+        with isolating(OutgoingMail(pk=mail_id)):
+            result = _attempt(mail_id)
+            if result is DeliveryResult.SERVER_UNAVAILABLE:
+                break
+            sent += result is DeliveryResult.SENT
     return sent
 
 
-def has_due_bulk() -> bool:
-    """Return whether `deliver_bulk` has work."""
-    return OutgoingMail.objects.filter(due_at__lte=Now(), kind__in=BULK_KINDS).exists()
+def query_due_bulk() -> QuerySet[OutgoingMail]:
+    """Return the mails that `deliver_bulk` would send."""
+    return OutgoingMail.objects.filter(due_at__lte=Now(), kind__in=BULK_KINDS)
 
 
 def deliver_bulk() -> None:
@@ -136,7 +141,11 @@ def deliver_bulk() -> None:
     due = OutgoingMail.objects.filter(due_at__lte=Now()).order_by("due_at", "subject_id").values_list("pk", flat=True)
     while batch := next(filter(None, (due.filter(kind=kind)[:_BULK_BATCH] for kind in BULK_KINDS)), None):
         for mail_id in batch:
-            if _attempt(mail_id) is DeliveryResult.SERVER_UNAVAILABLE:
+            with isolating(OutgoingMail(pk=mail_id)) as outcome:
+                if _attempt(mail_id) is DeliveryResult.SERVER_UNAVAILABLE:
+                    return
+            # If even its claim has failed, the mail would be in the next batch again.
+            if outcome.error:
                 return
 
 

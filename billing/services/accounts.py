@@ -23,6 +23,7 @@ from common.errors import InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import Membership, Organization
+from tenants.periodic import skip_locked
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
@@ -60,7 +61,7 @@ def store_default_currency() -> None:
     )
     if lacking.exists():
         with transaction.atomic():
-            locked = lacking.select_for_update(no_key=True, skip_locked=True).values_list("pk", flat=True)
+            locked = skip_locked(lacking).values_list("pk", flat=True)
             rows = [BillingAccount(organization_id=key, currency=currency) for key in locked]
             BillingAccount.objects.bulk_create(rows, batch_size=1000, ignore_conflicts=True)
 

@@ -8,6 +8,7 @@ from uuid import UUID
 
 from django.db import transaction
 from django.db.models import QuerySet
+from django.db.models.functions import Now
 
 from billing.enums import BudgetAction
 from billing.models import Budget, BudgetThreshold
@@ -20,6 +21,7 @@ from tenants import services as tenancy
 from tenants.actor import SYSTEM
 from tenants.models import MailKind, Membership, OutgoingMail
 from tenants.models.organizations import IS_UNLIMITED
+from tenants.periodic import claim
 from tenants.roles import PERMISSIONS, Permission
 
 # Instances are counted by the hour.
@@ -31,18 +33,15 @@ BATCH = 200
 _DECIDERS = [role for role, has in PERMISSIONS.items() if {Permission.BILLING_WRITE, Permission.CLUSTERS_WRITE} <= has]
 
 
-def list_due(now: datetime) -> QuerySet[Budget]:
+def query_due(now: datetime | Now) -> QuerySet[Budget]:
     """Return the budgets whose evaluation is due."""
     return Budget.objects.filter(due_at__lte=now)
 
 
-@transaction.atomic
 def claim_due(*, now: datetime) -> list[UUID]:
     """Claim a batch of due budgets, and return their organizations. A batch that then fails delays no other."""
-    due = list_due(now).order_by("due_at").select_for_update(skip_locked=True)
-    organization_ids = list(due.values_list("organization_id", flat=True)[:BATCH])
-    Budget.objects.filter(organization_id__in=organization_ids).update(due_at=now + CLAIM_TTL)
-    return organization_ids
+    claimed = claim(query_due(now).order_by("due_at"), "due_at", CLAIM_TTL, limit=BATCH, now=now)
+    return [budget.organization_id for budget in claimed]
 
 
 @transaction.atomic

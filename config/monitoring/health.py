@@ -19,6 +19,7 @@ from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_safe
 
 from provisioning import selectors, workqueue
+from provisioning.clock.states import load_job_states
 from provisioning.domain.placement import format_minute
 from provisioning.models import Cluster, Region
 from provisioning.monitoring.installation import MAX_OVERDUE_RECONCILE_SECONDS, MAX_UNSENT_MAIL_SECONDS
@@ -61,7 +62,7 @@ def healthz(request: HttpRequest) -> HttpResponse:
 @never_cache
 @transaction.non_atomic_requests
 def readyz(request: HttpRequest) -> HttpResponse:
-    """Report each readiness check, with status 503 if one fails. Six statements."""
+    """Report each readiness check, with status 503 if one fails. Eight statements."""
     checks = run_checks()
     is_ok = all(check.is_ok for check in checks.values())
     body = {"ok": is_ok, "checks": {name: check.to_dict() for name, check in checks.items()}}
@@ -81,6 +82,7 @@ def run_checks() -> dict[str, HealthCheck]:
                 "migrations": migrations,
                 "turns": _check_reconciliation(),
                 "mail": _check_mail(),
+                "periodic_jobs": _check_periodic_jobs(),
                 "installation": _check_installation(),
                 "broker": _check_broker(),
                 "regions": _check_regions(),
@@ -130,6 +132,21 @@ def _check_mail() -> HealthCheck:
             "server and the worker's log.",
         )
     return HealthCheck(True, f"No mail has waited more than {MAX_UNSENT_MAIL_SECONDS:.0f} s to be sent.")
+
+
+def _check_periodic_jobs() -> HealthCheck:
+    """Fail if a whole job makes no progress. A single row may wait for its region, which fails no other check."""
+    found = load_job_states()
+    if found.is_clock_silent:
+        return HealthCheck(False, "No clock process has reported in the last two minutes. Start one, or read its log.")
+    problems = {state.job.name: state.problem for state in found.states if state.problem}
+    if not problems:
+        return HealthCheck(True, "All periodic jobs are working.")
+    listed = ", ".join(f"{name} ({problem})" for name, problem in problems.items())
+    return HealthCheck(
+        not any(problem.stops_job for problem in problems.values()),
+        f"These periodic jobs have a problem: {listed}. See “Periodic jobs” on the operator site.",
+    )
 
 
 def _check_installation() -> HealthCheck:

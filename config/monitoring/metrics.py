@@ -20,6 +20,7 @@ from prometheus_client.registry import Collector
 from common.errors import NotPermitted
 from config.monitoring.health import measure_wait
 from provisioning import workqueue
+from provisioning.clock.states import load_job_states
 from provisioning.domain.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
 from provisioning.monitoring import installation
@@ -36,7 +37,7 @@ from tenants.scoping import as_system
 def metrics(request: HttpRequest) -> HttpResponse:
     """Return this process's histograms and the row counts in the Prometheus text format.
 
-    Fourteen statements, and one Redis request per region. While the clock process is down, also those of a survey.
+    Sixteen statements, and one Redis request per region. While the clock process is down, also those of a survey.
     """
     _require_scraper(request)
     as_system()
@@ -68,7 +69,7 @@ class RowCounts(Collector):
     """Counts rows at scrape time, so the metrics show current state rather than event totals."""
 
     def collect(self) -> Iterator[Metric]:
-        """Yield each metric family. One statement each."""
+        """Yield each metric family."""
         for family in _FAMILIES:
             yield from family()
 
@@ -267,6 +268,35 @@ def _authority() -> Iterator[Metric]:
     )
 
 
+def _periodic_jobs() -> Iterator[Metric]:
+    # Prometheus keeps the label `job` for itself.
+    problems = GaugeMetricFamily(
+        "flowplane_periodic_job_problem",
+        "1 while a periodic job is overdue, hung or failing, or leaves due work undone; `problem` says which.",
+        labels=["name", "problem"],
+    )
+    successes = GaugeMetricFamily(
+        "flowplane_periodic_job_last_success_timestamp_seconds",
+        "When a periodic job last ran without a failure; no sample if it never has.",
+        labels=["name"],
+    )
+    failures = GaugeMetricFamily(
+        "flowplane_periodic_job_last_failure_timestamp_seconds",
+        "When a periodic job last failed, with the failure's code; no sample if it never has.",
+        labels=["name", "code"],
+    )
+    for state in load_job_states().states:
+        name, record = state.job.name, state.record
+        problems.add_metric([name, state.problem or ""], int(state.problem is not None))
+        if record and record.succeeded_at is not None:
+            successes.add_metric([name], record.succeeded_at)
+        if record and record.failed_at is not None:
+            failures.add_metric([name, record.failure_code], record.failed_at)
+    yield problems
+    yield successes
+    yield failures
+
+
 def _survey() -> Iterator[Metric]:
     survey = load_survey()
     alerts = GaugeMetricFamily(
@@ -296,7 +326,6 @@ def _survey() -> Iterator[Metric]:
     yield releases
 
 
-# Each function runs at most one statement.
 _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _clusters,
     _operations,
@@ -311,5 +340,6 @@ _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _regions,
     _own_backup,
     _authority,
+    _periodic_jobs,
     _survey,
 )

@@ -53,6 +53,7 @@ class OperatorSite(AdminSite):
             path("revenue/", self.admin_view(self.revenue), name="revenue"),
             path("busiest/", self.admin_view(self.busiest), name="busiest"),
             path("upgrades/", self.admin_view(self.upgrades), name="upgrades"),
+            path("periodic-jobs/", self.admin_view(self.periodic_jobs), name="periodic_jobs"),
             *journal.list_urls(self),
             *actions.list_urls(self),
             *super().get_urls(),
@@ -69,6 +70,13 @@ class OperatorSite(AdminSite):
         from provisioning.admin import fleet  # noqa: PLC0415 - as above
 
         return TemplateResponse(request, "admin/upgrades.html", self.each_context(request) | fleet.upgrades(request))
+
+    def periodic_jobs(self, request: HttpRequest) -> TemplateResponse:
+        """Show how each of the clock process's jobs is going."""
+        from provisioning.admin import periodic_jobs  # noqa: PLC0415 - as above
+
+        context = self.each_context(request) | periodic_jobs.list_jobs()
+        return TemplateResponse(request, "admin/periodic_jobs.html", context)
 
     def revenue(self, request: HttpRequest) -> TemplateResponse:
         """Show a month's revenue, usage and margin by region."""

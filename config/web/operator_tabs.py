@@ -12,7 +12,7 @@ from console.navigation import Link
 
 # A page is a model's label, or the URL name of a page without a model. A tab opens its first page.
 TABS = {
-    "Overview": ("index",),
+    "Overview": ("index", "periodic_jobs"),
     "Clusters": (
         "provisioning.Cluster",
         "busiest",
@@ -64,6 +64,7 @@ TABS = {
         "provisioning.Installation",
     ),
 }
+_PAGE_TITLES = {"index": "Fleet", "periodic_jobs": "Periodic jobs"}
 
 
 def build_tabs(site: AdminSite, request: HttpRequest) -> dict[str, list[Link]]:
@@ -81,7 +82,7 @@ def build_tabs(site: AdminSite, request: HttpRequest) -> dict[str, list[Link]]:
 def _link_to(name: str, site: AdminSite, request: HttpRequest) -> Link | None:
     if "." not in name:
         url = reverse(f"admin:{name}")
-        return Link(name.capitalize(), url, request.path == url)
+        return Link(_PAGE_TITLES.get(name, name.capitalize()), url, request.path == url)
     page = site.get_model_admin(apps.get_model(name))
     if not page.has_view_permission(request):
         return None

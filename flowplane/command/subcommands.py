@@ -49,7 +49,7 @@ SECTIONS = {
     "Run the server processes": (
         Subcommand("web", "[--bind HOST:PORT]", "serve console, REST API and operator site (app)", servers.web),
         Subcommand("worker", "", "reconcile clusters (system)", servers.worker),
-        Subcommand("clock", "", "run periodic tasks (system)", management.alias("clock")),
+        Subcommand("clock", "", "run periodic jobs (system)", management.alias("clock")),
         Subcommand("watch", "", "notice changes in the regions (system)", management.alias("watch")),
     ),
     "Maintain an installation": (

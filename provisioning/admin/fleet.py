@@ -9,7 +9,7 @@ from django.utils import timezone
 
 from billing.selectors import tax_sources
 from provisioning import selectors
-from provisioning.admin import status
+from provisioning.admin import periodic_jobs, status
 from provisioning.admin.operator_alerts import SHOWN_ROWS, Section, build_section, describe_operations
 from provisioning.admin.rooms import add_rooms, format_cores
 from provisioning.admin.waves import describe_with_controls
@@ -30,7 +30,8 @@ def overview() -> dict[str, Any]:
     """Return the context of the first page."""
     survey, regions = load_survey(), list(selectors.regions())
     add_rooms(regions, survey)
-    sections = sorted((build_section(name, survey) for name in OPERATOR_ALERTS), key=lambda it: not it.is_urgent)
+    sections = [*(build_section(name, survey) for name in OPERATOR_ALERTS), periodic_jobs.build_tile()]
+    sections.sort(key=lambda it: not it.is_urgent)
     return {
         "sections": sections,
         "passed": [it for it in sections if not it.count],

@@ -33,6 +33,7 @@ from provisioning.models.clusters import HAS_CEILING
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
+from tenants.periodic import isolating
 
 logger = logging.getLogger(__name__)
 
@@ -54,9 +55,9 @@ def request_logs(*, actor: Actor, cluster: Cluster) -> None:
     audit.record(actor, action="operator.cluster.logs_read", target=cluster)
 
 
-def has_requests() -> bool:
-    """Return whether an operator waits for logs."""
-    return ClusterReading.objects.exclude(requested_at=None).exists()
+def query_requested() -> QuerySet[ClusterReading]:
+    """Return the readings for whose logs an operator waits."""
+    return ClusterReading.objects.exclude(requested_at=None)
 
 
 def read_requested() -> None:
@@ -112,10 +113,9 @@ def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
 
 def _read_some(rows: list[Cluster], left: int, deadline: float) -> None:
     for row in rows:
-        try:
+        with isolating(row) as outcome:
             _read_figures(row)
-        except (Temporary, Permanent) as error:
-            logger.warning("reading the figures failed: %s", error.message, extra={"cluster_id": row.pk})
+        if outcome.error:
             # It goes to the end of the queue, or it would keep the region's other clusters from being read.
             _record(row, [])
             return

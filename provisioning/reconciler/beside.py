@@ -20,7 +20,7 @@ from provisioning.planner import Wait
 from provisioning.policy.kinds import declaration_of
 from provisioning.reconciler import deadlines, delays, results, sleeping
 from provisioning.services import ReconcileResult
-from provisioning.sql import is_unavailable
+from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__package__)
 

@@ -53,7 +53,8 @@ from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
 from provisioning.services.stores.store_imports import provide_backup
 from provisioning.services.validating.resizes import begin_growth
-from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
+from provisioning.sql import MAX_WORKER_CRASHES
+from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__package__)
 

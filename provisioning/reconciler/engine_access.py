@@ -43,6 +43,7 @@ from tenants import audit
 from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential
+from tenants.periodic import checkpoint
 from tenants.services.revocations import confirm_token_version, list_revocations, raise_token_version
 
 logger = logging.getLogger(__package__)
@@ -62,21 +63,18 @@ CONTINUED_AFTER_LOSS = "cluster.continued_after_loss"
 _SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure", "sk": "sender_key"}
 
 
-def _due() -> QuerySet[Cluster]:
+def query_due() -> QuerySet[Cluster]:
+    """Return the clusters for which a revocation waits for its delivery."""
     # If a delivery is due later than the slowest retry would be, the database's clock has gone back.
     is_due = Q(audience__delivery_due_at__lte=Now()) | Q(audience__delivery_due_at__gt=Now() + SLOW_RETRY_AFTER)
     return Cluster.objects.filter(is_due)
 
 
-def has_due() -> bool:
-    """Return whether a revocation waits for its delivery."""
-    return _due().exists()
-
-
 def deliver_due() -> None:
     """Send the waiting revocations to all their nodes, the newest first. Safe to run concurrently."""
-    due = _due().select_related("audience", "region", "size").order_by("-audience__revocation_number")
+    due = query_due().select_related("audience", "region", "size").order_by("-audience__revocation_number")
     while rows := list(due[:BATCH]):
+        checkpoint()
         # Each node gets a thread, so that none waits for one that is down.
         with ThreadPoolExecutor(sum(row.size.nodes for row in rows), thread_name_prefix="revocations") as pool:
             sent = []

@@ -17,7 +17,8 @@ from provisioning.outage import DatabaseOutage
 from provisioning.reconciler import delays
 from provisioning.reconciler.cycle import reconcile_claimed
 from provisioning.reconciler.shared_lock import SharedLock
-from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
+from provisioning.sql import MAX_WORKER_CRASHES
+from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__package__)
 
@@ -44,7 +45,7 @@ def process_due(*, seconds: float = TIME_SLICE_SECONDS) -> bool:
     This never waits for an action. The cluster becomes due again shortly after, and a delayed notification is sent.
 
     Raises:
-        Any error that `sql.is_unavailable` recognizes: the database is unavailable.
+        Any error that `is_unavailable` recognizes: the database is unavailable.
     """
     deadline = time.monotonic() + seconds
     while _claim_and_run(_reconcile_guarded) is not None:

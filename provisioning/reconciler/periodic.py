@@ -1,4 +1,4 @@
-"""The clock process's periodic tasks: poll for due clusters, and keep regions in sync.
+"""The periodic jobs that poll for due clusters, and keep regions in sync.
 
 Several clock processes may run, because they claim all work in the database.
 """
@@ -6,10 +6,10 @@ Several clock processes may run, because they claim all work in the database.
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from datetime import timedelta
 from typing import ClassVar, Generic, TypeVar
 from uuid import UUID
@@ -30,8 +30,11 @@ from provisioning.models import Backup, Cluster, Orphan, Region
 from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
 from provisioning.services.operator.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.stores import lost_backups, store_cleanup
-from provisioning.sql import is_unavailable
 from tenants import tokens
+from tenants.db_time import database_now
+from tenants.periodic import checkpoint, isolating
+from tenants.periodic.progress import log_failure
+from tenants.tokens.keys import has_new_signing_key
 
 logger = logging.getLogger(__name__)
 
@@ -49,12 +52,14 @@ RENOTIFY_SECONDS = 5.0
 # If a cluster is this overdue, its message was lost or no worker is listening. The clock process then reconciles it.
 TAKE_OVER_SECONDS = 15.0
 
-# The time per tick for such reconciliations, which must not starve the other periodic tasks.
+# The time for such reconciliations between two polls.
 TAKE_OVER_SLICE_SECONDS = 1.0
 
 # How long the clock process waits for a region: for an ordinary call, and for a full inventory.
 REGION_TIMEOUT_SECONDS = 5.0
 INVENTORY_TIMEOUT_SECONDS = 60.0
+
+KEYS_INTERVAL_SECONDS = 10.0
 
 REMOVALS_PER_PASS = 20
 REMOVAL_TTL = timedelta(minutes=2)
@@ -117,7 +122,7 @@ def sync_region_records() -> None:
         if isinstance(response, Exception):
             _record_unreachable(region, response)
             continue
-        with _error_boundary(region, "could not compare the record of region %s"):
+        with isolating(region):
             regions.record_reachable(region)
             if stale_database.detect_stale(region, response, repeat_withdrawals):
                 logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
@@ -133,7 +138,8 @@ def sync_region_records() -> None:
         stale_database.CREDENTIAL_HISTORY, limit=stale_database.MAX_RECORDED_CREDENTIALS
     )
     for region, error in call_regions(behind, lambda backend: backend.write_region_record(record)):
-        _log_if_error(region, error, "could not write the record of region %s: %s")
+        with isolating(region):
+            _raise_if_error(error)
 
 
 def _record_abilities(region: Region) -> None:
@@ -143,25 +149,33 @@ def _record_abilities(region: Region) -> None:
         regions.record_waker(region, is_lacking=not backend.can_wake())
 
 
+def list_due_removals() -> list[UUID]:
+    """Return the ids of the first backups and orphans that `clean_up_regions` would delete."""
+    skipped = _unwritable_slugs()
+    due_backups = backups.due_removals(REMOVALS_PER_PASS, excluded_regions=skipped)
+    due_orphans = orphans.query_due().exclude(region__in=skipped).values_list("pk", flat=True)
+    return [*(backup.pk for backup in due_backups), *due_orphans[:REMOVALS_PER_PASS]]
+
+
 def clean_up_regions() -> None:
-    """Delete the backups and orphans that are due for removal, unless the database is stale.
+    """Delete the backups and orphans that are due for removal.
 
     Deletions run one at a time, so that a region with a temporary error can be skipped for the rest of the pass.
-    Otherwise the clock process would wait for each of its deletions.
+    Otherwise the pass would wait for each of its deletions.
     """
-    if stale_database.is_stale():
-        return
     skipped = _unwritable_slugs()
     for _ in range(REMOVALS_PER_PASS):
         due = backups.due_removals(1, excluded_regions=skipped)
         for backup in due:
+            checkpoint()
             _remove_backup(backup, skipped)
         if not due:
             break
     for _ in range(REMOVALS_PER_PASS):
         claimed = orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=skipped)
         for orphan in claimed:
-            _remove_orphan(orphan, skipped)
+            with isolating(orphan):
+                _remove_orphan(orphan, skipped)
         if not claimed:
             break
 
@@ -244,30 +258,25 @@ def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skippe
 
 
 def clean_up_store() -> None:
-    """Delete expired restore points and unused segments of the due clusters, unless the database is stale.
+    """Delete expired restore points and unused segments of the due clusters. This may take minutes.
 
-    This may take minutes, so the clock process runs it in a thread. A region whose store fails is skipped for the rest
-    of the pass.
+    A region whose store fails is skipped for the rest of the pass.
     """
     failed: set[str] = set()
     for _ in range(CLEANUPS_PER_PASS):
-        if stale_database.is_stale():
-            return
-        row = store_cleanup.claim_due(excluded_regions=failed | _unwritable_slugs())
+        row = store_cleanup.claim_due(excluded_regions=failed)
         if row is None:
             return
-        try:
-            _clean_up_folder(row)
-        except ControlPlaneError as error:
-            logger.warning("store cleanup failed for cluster %s: %s (%s)", row.pk, error.message, error.internal)
-            store_cleanup.record_failure(row, error.message, is_temporary=isinstance(error, Temporary))
-            if isinstance(error, Temporary):
-                failed.add(row.region_id)
-        except Exception as error:  # error boundary: one cluster must not block the others
-            if is_unavailable(error):
-                raise
-            logger.exception("store cleanup failed for cluster %s", row.pk)
-            store_cleanup.record_failure(row, _message_of(error), is_temporary=False)
+        with isolating(row) as outcome:
+            try:
+                _clean_up_folder(row)
+            except ControlPlaneError as error:
+                log_failure(f"the store cleanup of cluster {row.pk}", error)
+                store_cleanup.record_failure(row, error.message, is_temporary=isinstance(error, Temporary))
+                if isinstance(error, Temporary):
+                    failed.add(row.region_id)
+        if outcome.error:
+            store_cleanup.record_failure(row, _message_of(outcome.error), is_temporary=False)
 
 
 def _clean_up_folder(row: Cluster) -> None:
@@ -308,18 +317,16 @@ def _clean_up_folder(row: Cluster) -> None:
 
 def take_inventories() -> None:
     """Record orphans and missing clusters in the orphan list. This changes nothing in the regions."""
+    began_at = database_now()
     for region, response in call_regions(_reachable_regions(), _take_inventory, INVENTORY_TIMEOUT_SECONDS):
-        if isinstance(response, Exception):
-            _log_if_error(region, response, "could not take the inventory of region %s: %s")
-            continue
-        with _error_boundary(region, "could not record the inventory of region %s"):
-            found = orphans.add_stored(region, *response)
+        with isolating(region):
+            found = orphans.add_stored(region, *_raise_if_error(response))
             # A region that is being rebuilt may respond before all of its state is back.
             if region.maintenance_since is None:
                 missing = orphans.record_missing(region, found)
                 if missing:
                     logger.error("%s clusters are missing from region %s", missing, region.slug)
-            if new_orphans := orphans.record_found(region, found):
+            if new_orphans := orphans.record_found(region, found, began_at=began_at):
                 logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
             stale_database.follow_manifests(region, found)
 
@@ -343,11 +350,8 @@ def find_retained_volumes() -> None:
     """Record the volumes that have outlasted their claims. This changes nothing in the regions."""
     responses = call_regions(_writable_regions(), lambda backend: backend.list_volumes(), INVENTORY_TIMEOUT_SECONDS)
     for region, response in responses:
-        if isinstance(response, Exception):
-            _log_if_error(region, response, "could not list the volumes of region %s: %s")
-            continue
-        with _error_boundary(region, "could not record the volumes of region %s"):
-            retained_volumes.record_found(region, response)
+        with isolating(region):
+            retained_volumes.record_found(region, _raise_if_error(response))
 
 
 def publish_keys() -> None:
@@ -359,7 +363,30 @@ def publish_keys() -> None:
     # Include regions whose record cannot be read: an engine without the keys rejects every new token.
     targets = [region for region in read.regions() if region.maintenance_since is None]
     for region, response in call_regions(targets, lambda backend: backend.publish_keys(jwks)):
-        _log_if_error(region, response, "could not publish token keys to region %s: %s")
+        # An unreachable region has an alert of its own.
+        if region.unreachable_since is None:
+            with isolating(region):
+                _raise_if_error(response)
+
+
+class KeyPublisher:
+    """Publishes the token keys every `KEYS_INTERVAL_SECONDS`, and more often while one of them is new."""
+
+    def __init__(self) -> None:
+        self._published_at = -math.inf
+
+    def is_due(self) -> bool:
+        """After a withdrawal, engines refuse every new token until they have the new key."""
+        if time.monotonic() - self._published_at >= KEYS_INTERVAL_SECONDS:
+            return True
+        return has_new_signing_key(seconds=KEYS_INTERVAL_SECONDS)
+
+    def publish(self) -> None:
+        """Publish the keys, and note the time."""
+        # In whole seconds, as the clock process counts. A fraction would put off the next run by a whole interval.
+        began_at = math.floor(time.monotonic())
+        publish_keys()
+        self._published_at = began_at
 
 
 def _reachable_regions() -> list[Region]:
@@ -418,19 +445,14 @@ class _RegionCall(Generic[Result]):
         return self._result
 
 
-@contextmanager
-def _error_boundary(region: Region, log_format: str) -> Iterator[None]:
-    """Log a region's error, so that the caller continues with the next region. A database outage propagates."""
-    try:
-        yield
-    except Exception as error:  # error boundary: the next tick retries
-        if is_unavailable(error):
-            raise
-        logger.exception(log_format, region.slug)
+def _raise_if_error(response: Result | Exception) -> Result:
+    if isinstance(response, Exception):
+        raise response
+    return response
 
 
 def _record_unreachable(region: Region, error: Exception) -> None:
-    _log_if_error(region, error, "could not read the record of region %s: %s")
+    log_failure(f"reading the record of region {region.slug}", error)
     regions.record_unreachable(region.slug, _message_of(error))
 
 
@@ -439,10 +461,3 @@ def _message_of(error: Exception) -> str:
     if isinstance(error, ControlPlaneError):
         return error.message
     return "An unexpected error occurred. See the clock process's log."
-
-
-def _log_if_error(region: Region, response: object, log_format: str) -> None:
-    if isinstance(response, ControlPlaneError):
-        logger.warning(log_format, region.slug, f"{response.message} ({response.internal})")
-    elif isinstance(response, Exception):
-        logger.error(log_format, region.slug, repr(response), exc_info=response)

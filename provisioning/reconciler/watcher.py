@@ -20,7 +20,7 @@ from common.errors import Permanent, Temporary
 from provisioning import executor, workqueue
 from provisioning.models import Region
 from provisioning.services import regions
-from provisioning.sql import is_unavailable
+from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__name__)
 

@@ -22,17 +22,14 @@ from provisioning.models import (
     WaveMember,
 )
 from provisioning.policy.waves import FleetState
-from provisioning.services import stale_database
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential, CredentialSecret, OperatorToken
+from tenants.periodic import skip_locked
 from tenants.services.retention import BATCH, delete_batch, delete_old_events
 
 
 def delete_old_records() -> int:
     """Delete one batch of each kind and return the row count. Needs the system role. Safe to run concurrently."""
-    # The review of a restored database needs its history.
-    if not has_period() or stale_database.is_stale():
-        return 0
     count = 0
     if days := settings.AUDIT_RETENTION_DAYS:
         cutoff = database_now() - timedelta(days=days)
@@ -108,7 +105,7 @@ def _delete_test_copies(cutoff: datetime) -> int:
         deleted_at__lt=cutoff,
         drill_of__state=BackupState.REMOVED,
     )
-    audiences = dict(copies.select_for_update(skip_locked=True, of=("self",)).values_list("pk", "audience")[:BATCH])
+    audiences = dict(skip_locked(copies, for_deletion=True).values_list("pk", "audience")[:BATCH])
     count = Operation.objects.filter(cluster__in=audiences).delete()[0]
     count += Cluster.objects.filter(pk__in=audiences).delete()[0]
     return count + Audience.objects.filter(pk__in=audiences.values()).delete()[0]

@@ -9,7 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import F, Q
+from django.db.models import F, Q, QuerySet
 from django.db.models.functions import Greatest, Now
 
 from common.errors import Conflict, NotFound
@@ -42,6 +42,7 @@ from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
 from tenants.db_time import database_now
 from tenants.models import Audience, Closure, ClosureState, Organization
+from tenants.periodic import claim
 from tenants.services.organizations import lock_organization
 from tenants.services.revocations import raise_token_version
 
@@ -174,8 +175,8 @@ def record_missing(region: Region, inventory: Iterable[FoundCluster]) -> int:
     )
 
 
-def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
-    """Update a region's orphan list from its inventory. Return the number of new entries."""
+def record_found(region: Region, inventory: Iterable[FoundCluster], *, began_at: datetime | None = None) -> int:
+    """Update a region's orphan list from an inventory that began at this time. Return the number of new entries."""
     found = {item.cluster_id: item for item in inventory}
     # The inventory may have begun before a move's remains were deleted.
     remains = Move.objects.filter(Q(has_old_engine=True) | Q(due_at__gt=Now() - NEW_CLUSTER_GRACE), old_region=region)
@@ -183,6 +184,9 @@ def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
     expected = set(Cluster.objects.filter(belongs_here, pk__in=found).values_list("pk", flat=True))
     if found.keys() - expected:
         expected |= _list_self_test_ids()
+        if began_at:
+            ended_since = Orphan.objects.filter(region=region, kind=OrphanKind.CLUSTER, ended_at__gte=began_at)
+            expected.update(ended_since.values_list("cluster_id", flat=True))
     stored = _with_known_backups(cluster_id for cluster_id, item in found.items() if set(item.parts) == {IN_STORE})
     found = {cluster_id: item for cluster_id, item in found.items() if cluster_id not in expected | stored}
     entries = {entry.cluster_id: entry for entry in _open_entries(region, OrphanKind.CLUSTER)}
@@ -277,14 +281,15 @@ def _known_organization_id(manifest: Mapping[str, Any]) -> UUID | None:
     return organization_id if Organization.objects.filter(pk=organization_id).exists() else None
 
 
+def query_due() -> QuerySet[Orphan]:
+    """Return the orphans whose removal is due, the most overdue first."""
+    return Orphan.objects.filter(state=OrphanState.REMOVING, due_at__lte=Now()).order_by("due_at")
+
+
 def claim_due(limit: int, *, ttl: timedelta, excluded_regions: Collection[str] = ()) -> list[Orphan]:
     """Claim due removals for `ttl`, skipping the given regions. Safe to call from several clock processes."""
-    claimed = []
-    due = Orphan.objects.filter(state=OrphanState.REMOVING, due_at__lte=Now()).select_related("region")
-    for entry in due.exclude(region__in=excluded_regions).order_by("due_at")[:limit]:
-        if Orphan.objects.filter(pk=entry.pk, due_at=entry.due_at).update(due_at=Now() + ttl):
-            claimed.append(entry)
-    return claimed
+    due = query_due().exclude(region__in=excluded_regions).select_related("region")
+    return claim(due, "due_at", ttl, limit=limit)
 
 
 @transaction.atomic

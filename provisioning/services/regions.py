@@ -16,6 +16,7 @@ from provisioning.policy.kinds import ROLLOUT_TIMEOUT
 from provisioning.services import drills
 from tenants import audit
 from tenants.actor import Actor
+from tenants.periodic import skip_locked
 
 # When a region becomes usable again, retries are spread over this many seconds per waiting cluster.
 SPREAD_SECONDS = 0.1
@@ -100,7 +101,7 @@ def _extend_rollout_deadlines(region: Region, since: datetime, *, until: datetim
         rolling_out.update(rollout_deadline=F("rollout_deadline") + lost)
     # The time of each current step starts again. A worker may hold an operation's lock and wait for the region's.
     waiting = Operation.objects.filter(cluster__region=region, state__in=OPEN_STATES, deadline_at__gt=since)
-    unlocked = waiting.select_for_update(of=("self",), no_key=True, skip_locked=True)
+    unlocked = skip_locked(waiting)
     Operation.objects.filter(pk__in=unlocked.values("pk")).update(deadline_at=None)
 
 

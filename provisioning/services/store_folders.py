@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,10 +20,7 @@ from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.models import IS_RESTORING, Backup, Cluster, Move, Region
 from provisioning.models.stores import FolderRole, StoredFolder
-from provisioning.sql import is_unavailable
-from tenants.db_time import database_now
-
-logger = logging.getLogger(__name__)
+from tenants.periodic import claim, isolating
 
 # Time to correct a setting, and for all processes to get it.
 SURPLUS_GRACE = timedelta(hours=1)
@@ -176,13 +172,9 @@ def unclaimed() -> QuerySet[StoredFolder]:
     return StoredFolder.objects.filter(location__in=executor.all_stores()).exclude(claimed_until__gt=Now())
 
 
-@transaction.atomic
-def claim(rows: QuerySet[StoredFolder], limit: int, ttl: timedelta) -> list[StoredFolder]:
+def claim_folders(rows: QuerySet[StoredFolder], limit: int, ttl: timedelta) -> list[StoredFolder]:
     """Claim the first of these folders, with their clusters and regions."""
-    claimed = list(rows.select_for_update(of=("self",), skip_locked=True).select_related("cluster__region")[:limit])
-    if claimed:
-        StoredFolder.objects.filter(pk__in=[it.pk for it in claimed]).update(claimed_until=database_now() + ttl)
-    return claimed
+    return claim(rows.select_related("cluster__region"), "claimed_until", ttl, limit=limit)
 
 
 @transaction.atomic
@@ -198,12 +190,10 @@ def release(folders: list[StoredFolder], *fields: str) -> None:
 def noting_error(folder: StoredFolder, field: str) -> Iterator[None]:
     """Put the block's error into a field of the folder, or clear it."""
     setattr(folder, field, "")
-    try:
-        yield
-    except ControlPlaneError as error:
-        setattr(folder, field, error.message)
-    except Exception as error:  # error boundary: one cluster must not block the others
-        if is_unavailable(error):
-            raise
-        logger.exception("work on a store failed", extra={"cluster_id": folder.cluster_id})
+    with isolating(folder.cluster) as outcome:
+        try:
+            yield
+        except ControlPlaneError as error:
+            setattr(folder, field, error.message)
+    if outcome.error:
         setattr(folder, field, "An unexpected error occurred. See the clock process’s log.")

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import logging
 from datetime import timedelta
 from uuid import UUID
 
 from billing.services.usage import backup_storage
-from common.errors import Permanent, Temporary
+from common.errors import Temporary
 from provisioning import executor
 from provisioning.backends.engine.stores.cleanup import StoreFolder
 from provisioning.backends.engine.stores.store import NoBackupStore
-from provisioning.models import IS_MANAGED, Backup, Region
-
-logger = logging.getLogger(__name__)
+from provisioning.models import IS_MANAGED, Backup, Cluster, Region
+from tenants.periodic import isolating
 
 # A log archive changes every minute, and listing it may take a hundred requests.
 ARCHIVE_INTERVAL = timedelta(hours=6)
@@ -27,15 +25,11 @@ def request_measurement(cluster_id: UUID, *, has_archive: bool) -> None:
 def measure_due_folders() -> None:
     """Measure folders until none is due, or the store fails. This may take minutes."""
     while resource := backup_storage.claim_due():
-        try:
+        with isolating(Cluster(pk=resource.pk)) as outcome:
             stored_bytes = _measure_bytes(resource.pk, Region.objects.get(pk=resource.region))
-        except Temporary as error:
-            logger.warning("measuring the store failed for cluster %s: %s", resource.pk, error.message)
+            backup_storage.record_measurement(claimed=resource, stored_bytes=stored_bytes)
+        if isinstance(outcome.error, Temporary):
             return
-        except Permanent as error:  # other regions may still work
-            logger.warning("the store cannot be measured for cluster %s: %s", resource.pk, error.message)
-            continue
-        backup_storage.record_measurement(claimed=resource, stored_bytes=stored_bytes)
 
 
 def _measure_bytes(cluster_id: UUID, region: Region) -> int:

@@ -5,7 +5,6 @@ Flowplane reads only a counter for each member, so a mail cannot name a task.
 
 from __future__ import annotations
 
-import logging
 from datetime import timedelta
 from typing import Any
 from uuid import UUID
@@ -16,7 +15,8 @@ from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError, NotPermitted
 from provisioning import policy, selectors
-from provisioning.models import TaskSubscription
+from provisioning.errors import ViewUnreachable
+from provisioning.models import Cluster, TaskSubscription
 from provisioning.selectors.alerts import query_task_subscriptions
 from provisioning.selectors.clusters import is_within
 from provisioning.workflows.contract import ROUTES
@@ -25,8 +25,7 @@ from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import MailKind, Membership, OutgoingMail
-
-logger = logging.getLogger(__name__)
+from tenants.periodic import claim_each, isolating
 
 CHECK_INTERVAL = timedelta(minutes=2)
 # A cluster that does not respond costs a timeout, for which all others wait.
@@ -56,25 +55,22 @@ def set_task_mails(*, actor: Actor, cluster_id: UUID, is_subscribed: bool) -> No
         audit.record(actor, action=action, target=cluster.row)
 
 
-def has_due() -> bool:
-    """Return whether a counter is to be read."""
-    return _query_due().exists()
-
-
 def check_due() -> None:
     """Read the counters that are due, and queue the mails. Calls the clusters. Safe to run concurrently."""
-    for row in _query_due().select_related("membership__user").order_by("check_at")[:CHECK_BATCH]:
-        unclaimed = TaskSubscription.objects.filter(pk=row.pk, check_at=row.check_at)
-        if not unclaimed.update(check_at=Now() + CHECK_INTERVAL):
-            continue
-        try:
-            counter = fetch_counter(row)
-        except ControlPlaneError as error:
-            # A cluster's own message may quote workflow state.
-            logger.warning("The task counters of cluster %s cannot be read: %s", row.cluster_id, type(error).__name__)
+    due = query_due().select_related("membership__user").order_by("check_at")
+    for row in claim_each(due.all, "check_at", CHECK_INTERVAL, limit=CHECK_BATCH):
+        with isolating(Cluster(pk=row.cluster_id)) as outcome:
+            _record(row, _fetch_counter(row))
+        if outcome.error:
             TaskSubscription.objects.filter(cluster=row.cluster_id).update(check_at=Now() + RETRY_INTERVAL)
-        else:
-            _record(row, counter)
+
+
+def _fetch_counter(row: TaskSubscription) -> int:
+    try:
+        return fetch_counter(row)
+    except ControlPlaneError as error:
+        # The log must not get a cluster's own message, which may quote workflow state.
+        raise ViewUnreachable("The task counters cannot be read.", internal=type(error).__name__) from None
 
 
 def register_topic() -> None:
@@ -82,7 +78,8 @@ def register_topic() -> None:
     mail.TOPIC_FINDERS[MailKind.TASKS_WAITING] = _find_topic
 
 
-def _query_due() -> QuerySet[TaskSubscription]:
+def query_due() -> QuerySet[TaskSubscription]:
+    """Return the subscriptions whose counter is to be read."""
     return query_task_subscriptions().filter(check_at__lte=Now())
 
 

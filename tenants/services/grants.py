@@ -18,6 +18,7 @@ from tenants import audit
 from tenants.actor import SYSTEM, PrincipalKind
 from tenants.models import AuditEvent, Credential, Invitation, Membership, Organization
 from tenants.models.organizations import IS_UNLIMITED
+from tenants.periodic import skip_locked
 from tenants.roles import Role
 from tenants.services.former_addresses import former_addresses
 
@@ -43,10 +44,10 @@ def end_lapsed_grants(organization_id: UUID) -> None:
     granted = invitations.values_list("pk", flat=True).union(supported.values_list("pk", flat=True))
     lapsed = find_lapsed(organization_id, granted)
     # Waiting could deadlock with the holder of a lock. A skipped grant is still refused at its use.
-    for row in invitations.filter(pk__in=lapsed).select_for_update(skip_locked=True):
+    for row in skip_locked(invitations.filter(pk__in=lapsed)):
         invitations.filter(pk=row.pk).update(revoked_at=Now())
         audit.record(SYSTEM, action="invitation.revoked", target=row, changes={"email": (row.email, None)})
-    for organization in supported.filter(pk__in=lapsed).select_for_update(no_key=True, skip_locked=True):
+    for organization in skip_locked(supported.filter(pk__in=lapsed)):
         supported.update(support_until=None, support_sees_variables=False)
         audit.record(SYSTEM, action="support_access.revoked", target=organization)
 

@@ -27,12 +27,13 @@ from tenants.models import (
     Webhook,
     WebhookDelivery,
 )
+from tenants.periodic import skip_locked
 from tenants.services.departures import HANDED_OVER, REVEALING, REVEALING_SETTINGS
 
 # Long enough for operators to investigate missing mail, and for old links to explain why they no longer work.
 KEEP_FOR = timedelta(days=30)
 
-# A large backlog is spread over several calls, so that it does not delay other periodic tasks.
+# A large backlog is spread over several calls, so that each transaction stays short.
 BATCH = 2000
 EVENT_BATCH = 20_000
 
@@ -96,5 +97,5 @@ def _unclaimed_accounts() -> QuerySet[User]:
 def delete_batch(rows: QuerySet[Any]) -> int:
     """Delete the first of these rows, and return how many rows that took with it."""
     # A request may be renewing a locked row.
-    keys = list(rows.select_for_update(skip_locked=True, of=("self",)).values_list("pk", flat=True)[:BATCH])
+    keys = list(skip_locked(rows, for_deletion=True).values_list("pk", flat=True)[:BATCH])
     return rows.filter(pk__in=keys).delete()[0]

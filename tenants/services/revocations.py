@@ -11,6 +11,7 @@ from django.db.models.functions import Cast, Coalesce, Concat, Extract, Greatest
 
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential, CredentialSecret
+from tenants.periodic import isolating
 
 # An engine keeps 1,000. One more makes it refuse all tokens that are older than these.
 MAX_LISTED = 1001
@@ -79,21 +80,17 @@ def _take_number(audience_id: UUID) -> int:
     return audience.values_list("revocation_number", flat=True).get()
 
 
-def _newly_expired() -> QuerySet[Credential]:
+def query_newly_expired() -> QuerySet[Credential]:
+    """Return the expired credentials whose tokens are not revoked yet."""
     expired = Credential.objects.filter(audience__isnull=False, revoked_at=None, expires_at__lte=Now())
     return expired.filter(revocation_number__lte=Extract("expires_at", "epoch", tzinfo=UTC) * 1000 - 1)
 
 
-def has_expired() -> bool:
-    """Return whether `revoke_expired` has work."""
-    return _newly_expired().exists()
-
-
 def revoke_expired() -> None:
     """End what outlasts a credential's expiry: its streams, and its tokens from before that was shortened."""
-    for credential_id in list(_newly_expired().values_list("pk", flat=True)):
-        with transaction.atomic():
-            if credential := _newly_expired().select_for_update().filter(pk=credential_id).first():
+    for credential_id in list(query_newly_expired().values_list("pk", flat=True)):
+        with isolating(Credential(pk=credential_id)), transaction.atomic():
+            if credential := query_newly_expired().select_for_update().filter(pk=credential_id).first():
                 revoke_tokens(credential)
 
 

@@ -1,4 +1,4 @@
-"""Records that a sign-in provider fails. Only the web process may reach one, so no periodic task can probe it."""
+"""Records that a sign-in provider fails. Only the web process may reach one, so no periodic job can probe it."""
 
 from __future__ import annotations
 

@@ -327,7 +327,7 @@ REASONS = {
     "provisioning.ClusterReading.logs": "lines rebuilt from the engine's event names, codes and counts; no free text",
     "provisioning.SelfTest.results": "our own messages and the region’s, about a cluster that no team can use",
     "provisioning.KeptFigures.name": "constant defined in the code, or a month",
-    "provisioning.KeptFigures.figures": "counts, sums and ids of our own rows; health of regions and stores",
+    "provisioning.KeptFigures.figures": "counts, sums and ids of our rows; health of regions, stores and periodic jobs",
     "provisioning.StoredFolder.location": "a bucket's address from the settings",
     "provisioning.StoredFolder.key_fingerprint": "the fingerprint of a store's key from the settings",
     "provisioning.StoredFolder.source": "a bucket's address from the settings",

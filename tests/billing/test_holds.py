@@ -14,7 +14,7 @@ from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageS
 from billing.selectors.arrears import load_arrears_notice, refuse_if_in_arrears
 from billing.selectors.holds import select_for_operators
 from billing.selectors.tax_sources import list_advice
-from billing.services.invoicing import corrections, exchange_rates, invoices, vat_checks
+from billing.services.invoicing import corrections, invoices, vat_checks
 from billing.services.invoicing.invoices import finalize_invoices, run_invoices
 from billing.services.invoicing.settlement import find_unsettled
 from billing.services.usage import rollup
@@ -27,6 +27,7 @@ from tests.billing.rows import NOVEMBER, backdate, make_price_book
 from tests.factories import make_organization
 from tests.operator_site.conftest import operator, site
 from tests.operator_site.pages import initial_form_data, submit
+from tests.periodic_jobs import JOBS, try_job
 from tests.receiver import receiver
 
 __all__ = ["operator", "receiver", "site"]
@@ -61,7 +62,7 @@ def draft_for(details, organization=None):
 
 def holds_of(draft, now=FINAL_AT):
     """Do the clock process's work, and return why the draft is still one."""
-    exchange_rates.fetch_due()
+    try_job("exchange_rates")
     vat_checks.check_due(now=now)
     finalize_invoices(now=now)
     draft.refresh_from_db()
@@ -200,9 +201,9 @@ def test_a_missing_rate_comes_from_the_ecb(receiver, settings, country, rate, am
     settings.ECB_RATES_URL, draft = f"{receiver.url}/rates", draft_for(ADDRESS | {"currency": "USD"})
     for unusable in (503, b"<html/>", ECB_FILE.replace(b"-11-2", b"-11-1")):
         receiver.answers["/rates"] = unusable
-        assert (holds_of(draft), exchange_rates.has_due()) == (["exchange_rate"], True)
+        assert (holds_of(draft), JOBS["exchange_rates"].is_due()) == (["exchange_rate"], True)
     receiver.answers["/rates"] = ECB_FILE
-    assert (holds_of(draft), draft.converted_tax.amount, exchange_rates.has_due()) == ([], amount, False)
+    assert (holds_of(draft), draft.converted_tax.amount, JOBS["exchange_rates"].is_due()) == ([], amount, False)
     assert ExchangeRate.objects.values_list("day", "rate").get() == (date(2026, 11, 27), Decimal(rate))
 
 
@@ -213,7 +214,7 @@ def test_an_outage_of_vies_is_no_refusal_and_the_evidence_is_kept(alice, api, re
     for outage in (500, b"<html>", {"valid": "false"}, {"valid": False, "userError": "TIMEOUT"}, wrapped):
         receiver.answers["/vies"] = outage
         now += HOUR
-        assert (holds_of(draft, now), vat_checks.has_due(now=now)) == (["vat_id_unconfirmed"], False)
+        assert (holds_of(draft, now), vat_checks.query_due(now=now).exists()) == (["vat_id_unconfirmed"], False)
     assert "MS_UNAVAILABLE" in site.get(address_of("billingaccount_change", BillingAccount.objects.get())).text
     assert render_mails("drafts_held") == render_mails("invoice_held") == []
     holds_of(draft, now + HOUR)
@@ -232,16 +233,16 @@ def test_an_outage_of_vies_is_no_refusal_and_the_evidence_is_kept(alice, api, re
         "requesterNumber": "136695976",
     }
 
-    assert not vat_checks.has_due(now=now + 90 * DAY)
+    assert not vat_checks.query_due(now=now + 90 * DAY).exists()
     later, receiver.answers["/vies"] = make_draft(alice.organization, NOVEMBER.next), 503
-    assert vat_checks.has_due(now=later.created_at)
+    assert vat_checks.query_due(now=later.created_at).exists()
     assert holds_of(later, later.review_until) == ["vat_id_unconfirmed"]
 
 
 def test_an_operator_confirms_only_the_id_that_they_saw(site):
     draft, account = draft_for(AUSTRIAN), BillingAccount.objects.get()
     confirm, typed = address_of("billingaccount_confirm", account), {"vat_id": account.vat_id, "reason": "Letter 7"}
-    assert not vat_checks.has_due(now=DRAFTED_AT)
+    assert not vat_checks.query_due(now=DRAFTED_AT).exists()
     site.post(confirm, typed)
     site.post(address_of("billingaccount_discard", account))
     assert holds_of(draft) == ["vat_id_unconfirmed"]

@@ -16,7 +16,7 @@ from billing.services.invoicing.invoices import has_due, run_invoices
 from billing.services.invoicing.numbers import resume_numbers
 from billing.services.invoicing.vat_checks import confirm_vat_id
 from common.errors import Conflict, InvalidRequest
-from provisioning.management.commands.clock import are_invoices_due
+from provisioning.clock.runs import Ending
 from provisioning.services import stale_database
 from tenants import mail
 from tenants.actor import SYSTEM
@@ -33,6 +33,7 @@ from tests.billing.invoice_rows import (
 )
 from tests.billing.rows import NOVEMBER, make_price_book
 from tests.factories import make_organization, make_person
+from tests.periodic_jobs import try_job
 
 pytestmark = pytest.mark.django_db
 
@@ -156,9 +157,8 @@ def test_the_database_refuses_changes_to_a_final_invoice(acorn, birch):
 
 def test_after_a_restore_numbering_waits_for_the_last_number(used, birch):
     make_invoice(birch)
-    assert are_invoices_due()
     stale_database.mark_stale()
-    assert not are_invoices_due()
+    assert try_job("invoices") is Ending.STOPPED
     with pytest.raises(CommandError, match="stale"):
         call_command("run_invoices")
     stale_database.acknowledge(actor=SYSTEM)

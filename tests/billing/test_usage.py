@@ -12,6 +12,7 @@ from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, UsageSpan
 from billing.services.usage import rollup
 from tests.billing.histories import PERIODS, TIME_ZONES, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
+from tests.periodic_jobs import JOBS
 from tools.bench.billing_inside.storage import measure_cluster_year_bytes
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
@@ -81,7 +82,7 @@ def test_folding_leaves_one_row_a_meter_and_the_open_span(acorn):
     assert not FoldedUsage.objects.exists(), "the period is not final yet"
 
     ClosedPeriod.objects.update(final_at=Now())
-    assert rollup.has_due()
+    assert JOBS["usage_rollup"].is_due()
     rollup.roll_up_final_periods()
     rollup.roll_up_period(period=NOVEMBER)
 
@@ -91,7 +92,7 @@ def test_folding_leaves_one_row_a_meter_and_the_open_span(acorn):
     ]
     assert list(UsageSpan.objects.values_list("since", "until")) == [(NOVEMBER.until, None)]
     assert not InstanceCount.objects.exists()
-    assert not rollup.has_due()
+    assert not JOBS["usage_rollup"].is_due()
 
 
 def test_a_day_with_a_change_of_prices_keeps_both_its_parts(acorn):

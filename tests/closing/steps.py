@@ -11,9 +11,9 @@ from django.db.models.functions import Now
 
 from provisioning.models import Cluster
 from provisioning.reconciler.periodic import clean_up_regions, clean_up_store
-from provisioning.services.closing import progress
 from tenants.models import Closure, Organization
 from tests.conftest import web_role
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.helpers import reconcile_until_idle
 
 ORGANIZATION, ACCOUNT = "/api/v1/organizations/current", "/api/v1/me"
@@ -31,7 +31,7 @@ def end_windows():
 
 def advance():
     Closure.objects.filter(completed_at=None).update(due_at=Now())
-    progress.advance_due()
+    run_jobs("closures")
 
 
 def run_all():

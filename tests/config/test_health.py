@@ -30,6 +30,7 @@ from tenants.models import MailKind, OutgoingMail
 from tests.config.archives import make_manifest
 from tests.conftest import WebClient
 from tests.factories import Person
+from tests.periodic_jobs import report_working_jobs
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
@@ -45,7 +46,8 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
 
 @pytest.fixture(autouse=True)
 def nothing_due() -> None:
-    """Ensure that no existing row is due."""
+    """Ensure that no existing row is due, and no periodic job."""
+    report_working_jobs()
     Cluster.objects.update(due_at=None)
     OutgoingMail.objects.update(due_at=None)
 
@@ -71,6 +73,7 @@ def test_ready_when_nothing_is_overdue(client: WebClient) -> None:
         "migrations",
         "turns",
         "mail",
+        "periodic_jobs",
         "installation",
         "broker",
         "regions",
@@ -148,7 +151,7 @@ def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
     waited = next(line for line in text.splitlines() if line.startswith("flowplane_turns_overdue_seconds "))
     assert float(waited.split()[1]) >= 29
     assert "flowplane_http_request_seconds_bucket" in text
-    assert len([query for query in queries if "provisioning_" in query["sql"] or "tenants_" in query["sql"]]) == 13
+    assert len([query for query in queries if "provisioning_" in query["sql"] or "tenants_" in query["sql"]]) == 14
 
 
 def sample(client: WebClient, name: str) -> float | None:

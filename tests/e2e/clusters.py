@@ -111,7 +111,7 @@ def _advance_cleanups(stack, time):
 
 
 def run_periodic_tasks(stack):
-    """Restart the clock process, which runs all periodic tasks at startup."""
+    """Restart the clock process, which runs all periodic jobs at startup."""
     stack.supervisor.stop(("clock",))
     # A cleanup that was cut off would keep its claim for longer than a test waits.
     _advance_cleanups(stack, store_cleanup.CLAIM_TTL)

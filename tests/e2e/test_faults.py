@@ -23,8 +23,6 @@ from tests.e2e.stack import POLL_SECONDS, Customer, Stack
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 Found = TypeVar("Found")
-# The number of periodic tasks that the clock process runs at its first tick.
-PERIODIC_TASKS = 11
 
 
 @pytest.fixture(scope="module")
@@ -218,13 +216,12 @@ def test_workers_without_a_connection_lose_no_change_and_neither_crash_nor_spin(
                 lambda: is_lease_expired(stack, new), seconds=60, what="The end of the lease", min_pause=POLL_SECONDS
             )
 
-            # Expect one line per outage, message and periodic task. The clock process ticks once a second, and all less
-            # frequent tasks together log less than one line a second.
+            # Expect one line per outage and message, and one a second from the clock process.
             messages = logs.lines("worker", "received")
             assert logs.lines("watch") == 1
             assert messages <= MAX_NOTIFICATIONS + 2, "those in flight, plus one per change"
             assert logs.lines("worker") <= 3 * (messages + MAX_NOTIFICATIONS)
-            assert logs.lines("clock") <= 2 * (logs.seconds + 1) + PERIODIC_TASKS
+            assert logs.lines("clock") <= 2 * (logs.seconds + 1)
             assert {name: stack.supervisor.pid_of(name) for name in pids} == pids
 
         assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"

@@ -21,6 +21,7 @@ from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tests.conftest import web_role
 from tests.operator_site.pages import page
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy
 
@@ -114,7 +115,7 @@ def test_logs_are_read_on_request_and_discarded_later(site, alice, region):
     text = site.get(page_of(cluster)).text
     assert "could not be read. No &lt;permission&gt;." in text
     assert "node_seen node=2" in text
-    assert not readings.has_requests()
+    assert not JOBS["requested_logs"].is_due()
 
     ClusterReading.objects.update(logs_read_at=Now() - readings.LOGS_KEPT)
     readings.read_due()

@@ -17,6 +17,7 @@ from tenants.models import AuditEvent, Membership, Organization, OutgoingMail, U
 from tests.conftest import WebClient
 from tests.operator_site.operators import sign_in, token_client
 from tests.operator_site.pages import add, change, confirm, submit
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import make_clusters
 
 pytestmark = pytest.mark.django_db
@@ -101,7 +102,7 @@ def test_an_earlier_announcement_stays_a_banner_for_users_until_it_ends(alice, b
     Announcement.objects.create(text="Disks <fail>")
     assert SHOWN in browser(alice).get("/clusters").text
     assert "Disks" not in client.get("/status").text + client.get("/accounts/login/").text
-    assert not notice_mails.has_due()
+    assert not JOBS["notice_mails"].is_due()
     Announcement.objects.update(ends_at=Now())
     assert SHOWN not in browser(alice).get("/clusters").text
 

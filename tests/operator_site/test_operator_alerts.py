@@ -223,7 +223,7 @@ def test_the_installations_page_names_what_needs_a_missing_key(site, acorn, regi
 
 def test_each_alert_has_a_rule_and_each_rule_an_alert():
     rules = [rule for rule in RULES if not rule["expr"].startswith("absent(")]
-    assert {rule["annotations"]["concern"] for rule in rules} == OPERATOR_ALERTS.keys()
+    assert {rule["annotations"]["concern"] for rule in rules} == {*OPERATOR_ALERTS, "periodic_jobs"}
     for rule in rules:
         assert set(re.findall(r'concern="(\w+)"', rule["expr"])) <= {rule["annotations"]["concern"]}
 

@@ -13,6 +13,7 @@ from django.db.models.functions import Now
 from django.utils import timezone
 from minio import Minio
 
+from common.errors import Temporary
 from console import status_page
 from provisioning.models import Announcement, Cluster, ClusterReading, KeptFigures, Move, Region
 from provisioning.monitoring import edges
@@ -217,18 +218,19 @@ def test_a_lost_region_stays_an_outage_and_its_notice_follows_recovered_clusters
 
 
 @pytest.mark.product
-def test_the_static_copy_has_all_that_its_page_refers_to(fleet, settings, tmp_path, caplog):
+def test_the_static_copy_has_all_that_its_page_refers_to(fleet, settings, tmp_path):
     recording.record_status()
     copy = StatusCopier()
     with served_store(tmp_path) as store:
-        for secret_key in ("wrong", store.secret_key):
-            settings.STATUS_STORE = asdict(store) | {"secret_key": secret_key}
+        settings.STATUS_STORE = asdict(store) | {"secret_key": "wrong"}
+        with pytest.raises(Temporary, match="Check the settings FLOWPLANE_STATUS_S3_"):
             copy()
+        settings.STATUS_STORE = asdict(store)
+        copy()
         client = Minio(
-            store.endpoint.removeprefix("http://"), store.access_key, secret_key, secure=False, region="local"
+            store.endpoint.removeprefix("http://"), store.access_key, store.secret_key, secure=False, region="local"
         )
         assert client.stat_object(store.bucket, "index.html").content_type.startswith("text/html")
-    assert caplog.text.count("check the settings FLOWPLANE_STATUS_S3_") == 1
     folder = tmp_path / "store" / store.bucket
     page = (folder / "index.html").read_text()
     assert "All services are operational" in page

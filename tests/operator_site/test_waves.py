@@ -21,6 +21,7 @@ from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.operator_site.operators import token_client
 from tests.operator_site.pages import add, change, page
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import create_healthy
 
@@ -97,7 +98,7 @@ def test_a_refused_image_check_shows_its_cause_until_an_operator_overrides_it(si
     assert not change(site, rows.get(), unverified_releases="")
     assert "unverified_releases" in AuditEvent.objects.get(action="operator.region.changed").changes
     release_checks.verify_due()
-    assert (api.delete.call_count, release_checks.has_due()) == (1, False)
+    assert (api.delete.call_count, JOBS["release_checks"].is_due()) == (1, False)
 
 
 def test_the_preview_of_a_start_has_names_dates_and_a_warning(site, alice, orders, monkeypatch):

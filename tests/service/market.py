@@ -22,10 +22,7 @@ from billing.services.usage.readings import record_reading
 from provisioning import reconciler, services
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.domain.spec import ObservedActivity
-from provisioning.management.commands.clock import review_receivables
 from provisioning.models import Cluster, SanctionCase
-from provisioning.reconciler.periodic import clean_up_regions, clean_up_store
-from provisioning.services.closing import progress
 from provisioning.services.operator.actions import ACTIONS, perform
 from provisioning.services.operator.sanctions import cases
 from tenants import mail
@@ -38,6 +35,7 @@ from tenants.roles import OperatorRole
 from tests.billing.invoice_rows import ADDRESS, make_taxing_seller
 from tests.billing.rows import make_price_book
 from tests.factories import Person, make_user
+from tests.periodic_jobs import JOBS, run_jobs
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR
 
@@ -167,7 +165,7 @@ class Market:
         return bool(found) and any(node.running for node in found.nodes.values())
 
     def collect(self):
-        while collection.has_due_payers():
+        while JOBS["payments"].is_due():
             collection.collect_due(now=self.now)
 
     def reconcile(self):
@@ -188,27 +186,24 @@ class Market:
         mail.deliver_overdue(1000)
         self.collect()
         cases.review_debts()
-        if cases.has_work():
-            cases.advance_due()
+        run_jobs("cases")
         self.reconcile()
 
     def pass_days(self, days=1):
         """Go to noon of a later day, and run all tasks until none has more to do."""
         self.skip(self.now.replace(hour=12, minute=0, second=0, microsecond=0) + days * DAY - self.now)
         invoices.run_invoices(now=self.now)
-        review_receivables()
-        cases.review_clusters()
-        cases.review_uncovered()
+        run_jobs("receivables", "overdue_invoices")
+        run_jobs("unused_clusters", "uncovered_usage")
         for _ in range(10):
             self.tick(600)
             is_blocked = MailServer.is_down or (self.bank and self.bank.is_down)
             if is_blocked or not SanctionCase.objects.filter(due_at__lte=self.now + timedelta(minutes=10)).exists():
                 break
-        if progress.has_due():
-            progress.advance_due()
+        if JOBS["closures"].is_due():
+            run_jobs("closures")
             self.reconcile()
-            clean_up_regions()
-            clean_up_store()
+            run_jobs("removals", "store_cleanup")
 
     def run_until(self, person, stage):
         """Let the days pass until the organization's case has this stage, and return the case."""

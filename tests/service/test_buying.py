@@ -14,11 +14,12 @@ from billing.models import Payer, Plan, ServiceRules, Subscription, TermsAccepta
 from billing.pricing.hours import WeeklyHours
 from provisioning import services
 from provisioning.services import buying
-from provisioning.services.cluster import automatic_suspensions, suspension_requests
+from provisioning.services.cluster import suspension_requests
 from tenants.models import AuditEvent, User
 from tests.billing.rows import make_price_book
 from tests.console.pages import PASSWORD, text_of
 from tests.factories import make_person
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.api.conftest import cluster_body
 from tests.service.market import RULES, operate
 
@@ -191,7 +192,7 @@ def test_a_cluster_with_a_schedule_cannot_grow_unchecked(market, ada):
     cluster = market.create(ada, "micro")
     nights = WeeklyHours(frozenset({1}), time(1), time(2), "UTC")
     suspension_requests.save_schedule(actor=ada.actor, cluster_id=cluster.pk, hours=nights, now=market.now)
-    automatic_suspensions.run_due()
+    run_jobs("budgets", "automatic_suspensions")
     market.reconcile()
     assert not market.runs(cluster)
 

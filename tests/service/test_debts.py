@@ -13,6 +13,7 @@ from billing.services.collecting.cards import start_card_setup
 from billing.services.collecting.payments import write_off
 from provisioning import services
 from provisioning.admin import revenue
+from provisioning.clock.runs import Ending
 from provisioning.models import Backup, Channel, Installation, SanctionCase
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import buying, stale_database
@@ -23,6 +24,7 @@ from tests.billing.invoice_rows import adjust
 from tests.console.pages import text_of
 from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_person
+from tests.periodic_jobs import try_job
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.helpers import OPERATOR, create_backup, run_until_restart
 from tests.provisioning.rows import make_backup, offer_release
@@ -334,7 +336,7 @@ def test_payment_lifts_the_suspension_while_the_database_is_stale(market, ada, o
         market.tick(30)
 
     assert cases.is_needed() is True
-    assert cases.has_work() is False
+    assert try_job("uncovered_usage") is Ending.STOPPED
     assert not actor_of(ada).is_suspended_for_debt
     assert market.runs(orders)
 

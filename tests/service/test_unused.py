@@ -8,10 +8,11 @@ from billing.pricing.hours import WeeklyHours
 from provisioning import services
 from provisioning.domain.spec import ObservedActivity
 from provisioning.models import Backup, Cluster, Region, SanctionCase
-from provisioning.services.cluster import automatic_suspensions, suspension_requests
+from provisioning.services.cluster import suspension_requests
 from provisioning.services.operator.sanctions import cases
 from tenants.models import User
 from tests.console.pages import text_of
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.helpers import reloaded
 from tests.service.market import DAY, operate, subjects_for
 
@@ -122,7 +123,7 @@ def test_a_cluster_with_a_schedule_is_judged_only_while_it_runs(market, ada, tri
 
     for hours in (8 * 24 + 12, 12, 12, 12):
         market.skip(hours * DAY / 24)
-        automatic_suspensions.run_due()
+        run_jobs("budgets", "automatic_suspensions")
         market.reconcile()
         market.tick()
 

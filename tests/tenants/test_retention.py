@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from datetime import timedelta
 
 import pytest
@@ -11,7 +10,6 @@ from django.contrib.sessions.models import Session
 from django.db.models import Model
 from django.utils import timezone
 
-from provisioning.management.commands import clock
 from tenants.models import AuditEvent, CacheEntry, OutgoingMail
 from tenants.services import retention
 from tests.factories import Person, make_invitation
@@ -39,18 +37,3 @@ def test_only_expired_rows_are_deleted_in_batches(alice: Person, monkeypatch: py
     monkeypatch.setattr(retention, "BATCH", 2)
     assert [retention.delete_expired() for _ in range(3)] == [7, 1, 0]
     assert [row for row in expired + kept if type(row)._default_manager.filter(pk=row.pk).exists()] == kept
-
-
-def test_clock_process_runs_retention_on_its_first_tick(monkeypatch: pytest.MonkeyPatch) -> None:
-    handlers, attempted = {}, []
-
-    def attempt(task):
-        if task is retention.delete_expired or task in attempted:
-            handlers[signal.SIGTERM]()
-        attempted.append(task)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(signal, "signal", handlers.__setitem__)
-        patch.setattr(clock, "_run_task", attempt)
-        clock.Command().handle()
-    assert attempted[-1] is retention.delete_expired

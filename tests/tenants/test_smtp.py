@@ -22,9 +22,16 @@ from config.connections.mail_tokens import forget_token
 from tenants import mail, services
 from tenants.models import OutgoingMail
 from tests.conftest import WebClient
+from tests.periodic_jobs import report_working_jobs
 from tests.tenants.mailbox import make_overdue, queue
 
 pytestmark = pytest.mark.django_db
+
+
+@pytest.fixture(autouse=True)
+def working_jobs(system_role: None) -> None:
+    """Leave it to the mails whether the installation is ready."""
+    report_working_jobs()
 
 
 class Replies(dict[str, str]):

@@ -17,6 +17,7 @@ from tenants.services.webhooks import delivery
 from tenants.services.webhooks.outbox import Event, queue_events
 from tests.automation import WEBHOOK, make_webhook
 from tests.billing.invoice_rows import make_invoice
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request, region
 from tests.provisioning.helpers import make_due, reconcile_until_idle
 from tests.receiver import receiver
@@ -178,7 +179,7 @@ def test_retries_keep_order_and_id_and_end(alice, receiver, django_assert_num_qu
     queue(alice, 2)
     assert retry(503, attempts=9, refusals=4) == [("pending", 10), ("pending", 0)]
     with django_assert_num_queries(1):
-        assert not delivery.has_due()
+        assert not JOBS["webhooks"].is_due()
     assert retry(404) == [("failed", 11), ("pending", 1)]
     assert receiver.requests[0][1]["webhook-id"] == receiver.requests[1][1]["webhook-id"]
     assert retry(503, refusals=0, created_at=Now() - timedelta(days=2))[0] == ("failed", 12)
@@ -229,7 +230,7 @@ def test_the_console_tests_rotates_pauses_and_deletes(alice, browser, receiver, 
     queue(alice, 3)
     monkeypatch.setattr(delivery, "MAX_DELIVERIES", 2)
     delivery.trim_logs()
-    assert not delivery.has_due()
+    assert not JOBS["webhooks"].is_due()
     console.post(path, WEBHOOK | {"url": f"{receiver.url}/new"})
     Webhook.objects.update(overlap_ends_at=Now())
     delivery.deliver_due()

@@ -4,7 +4,18 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tools.manual import camunda7_routes, charts, client, engine, engine_routes, errors, feel, rest, settings
+from tools.manual import (
+    camunda7_routes,
+    charts,
+    client,
+    engine,
+    engine_routes,
+    errors,
+    feel,
+    periodic_jobs,
+    rest,
+    settings,
+)
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
@@ -15,6 +26,7 @@ PAGES = {
     "engine-routes.md": engine_routes.describe_routes,
     "errors.md": errors.describe_errors,
     "feel.md": feel.describe_functions,
+    "periodic-jobs.md": periodic_jobs.describe_jobs,
     "rest-api.md": rest.describe_routes,
     "rest-schemas.md": rest.describe_schemas,
     "settings.md": settings.describe_settings,

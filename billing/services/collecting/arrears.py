@@ -7,6 +7,8 @@ from uuid import UUID
 
 from django.conf import settings
 from django.db import transaction
+from django.db.models import QuerySet
+from django.db.models.functions import Now
 
 from billing.models import Receivable
 from billing.providers import has_provider
@@ -17,18 +19,24 @@ from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.models import MailKind, Organization
+from tenants.periodic import skip_locked
 from tenants.services.webhooks.outbox import Event
 
 BATCH = 200
 
 
+def query_due(now: datetime | Now) -> QuerySet[Receivable]:
+    """Return the invoices that have fallen due and were not checked yet. Without a provider, nobody is warned."""
+    if not has_provider():
+        return Receivable.objects.none()
+    return Receivable.objects.filter(check_at__lte=now)
+
+
 def warn_of_arrears(*, now: datetime) -> int:
     """Check a batch of invoices that have fallen due, and return the number of warnings. Safe to run concurrently."""
-    if not has_provider():
-        return 0
     restricted_from = now + timedelta(days=settings.ARREARS_GRACE_DAYS)
     with transaction.atomic():
-        due = Receivable.objects.filter(check_at__lte=now).select_for_update(skip_locked=True)
+        due = skip_locked(query_due(now))
         invoice_ids = list(due.values_list("pk", flat=True)[:BATCH])
         Receivable.objects.filter(pk__in=invoice_ids).update(check_at=None)
         overdue = list(query_unpaid().filter(pk__in=invoice_ids))

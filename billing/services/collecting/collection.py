@@ -12,6 +12,7 @@ from datetime import datetime, timedelta
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import QuerySet
 from django.db.models.functions import Now
 
 from billing.errors import ProviderUnavailable
@@ -24,6 +25,7 @@ from billing.services.collecting.charges import PENDING_INTERVAL, InvoiceCollect
 from billing.services.collecting.checkouts import review_checkout
 from billing.services.collecting.payers import ELSEWHERE, has_left_live_mode, link_payer, recount_test_payments
 from tenants.errors import DEBT_REASON
+from tenants.periodic import claim_each
 from tenants.scoping import scope
 
 logger = logging.getLogger(__name__)
@@ -41,9 +43,11 @@ ELSEWHERE_INTERVAL = timedelta(hours=1)
 KEEP_EVENTS_FOR = timedelta(days=31)
 
 
-def has_due_payers() -> bool:
-    """Return whether `collect_due` has work. One query, and none without a provider."""
-    return has_provider() and Payer.objects.filter(due_at__lte=Now()).exists()
+def query_due(now: datetime | Now) -> QuerySet[Payer]:
+    """Return the payers that `collect_due` would compare with the provider, the most overdue first."""
+    if not has_provider():
+        return Payer.objects.none()
+    return Payer.objects.filter(due_at__lte=now).order_by("due_at")
 
 
 def collect_due(*, now: datetime) -> None:
@@ -52,9 +56,7 @@ def collect_due(*, now: datetime) -> None:
     The claim only saves calls: concurrent runs for one organization are safe.
     """
     provider = load_provider()
-    for _ in range(BATCH):
-        if (payer := _claim(now)) is None:
-            return
+    for payer in claim_each(lambda: query_due(now), "due_at", LEASE, limit=BATCH, now=now):
         # An event or a member may make the payer due again meanwhile, which must not be overwritten.
         claimed = Payer.objects.filter(pk=payer.pk, due_at=now + LEASE)
         errors: list[str] = []
@@ -99,14 +101,6 @@ def _noting(errors: list[str], payer: Payer, prefix: str = "") -> Iterator[None]
     except Exception as error:
         logger.exception("payments of organization %s failed", payer.organization_id)
         errors.append(prefix + type(error).__name__)
-
-
-@transaction.atomic
-def _claim(now: datetime) -> Payer | None:
-    payer = Payer.objects.filter(due_at__lte=now).order_by("due_at").select_for_update(skip_locked=True).first()
-    if payer:
-        Payer.objects.filter(pk=payer.pk).update(due_at=now + LEASE)
-    return payer
 
 
 def _collect(

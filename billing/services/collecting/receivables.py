@@ -8,6 +8,7 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import QuerySet
 from django.db.models.functions import Now, TruncDate
 
 from billing.enums import PaymentMethod
@@ -24,16 +25,18 @@ BATCH = 500
 GIVEN_UP = "Closed without payment"
 
 
+def query_new() -> QuerySet[Invoice]:
+    """Return the final documents that are not taken in yet."""
+    return Invoice.objects.exclude(number="").filter(receivable=None)
+
+
 def take_in_invoices(*, now: datetime) -> int:
-    """Take in a batch of new documents and return their number. Safe to run concurrently. One query when idle."""
-    new = Invoice.objects.exclude(number="").filter(receivable=None)
-    if not new.exists():
-        return 0
+    """Take in a batch of new documents and return their number. Safe to run concurrently."""
     with transaction.atomic():
-        # The clock process calls this between its other tasks, which must not wait for an invoice run.
+        # An invoice run may hold the lock for long, and the next run of this job comes soon.
         if not try_lock_invoices():
             return 0
-        documents = list(new[:BATCH])
+        documents = list(query_new()[:BATCH])
         Receivable.objects.bulk_create(map(_build_receivable, documents))
         organization_ids = {document.organization_id for document in documents}
         accounts = BillingAccount.objects.filter(organization__in=organization_ids)

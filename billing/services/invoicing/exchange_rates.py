@@ -17,7 +17,6 @@ from billing.selectors.accounts import load_seller
 from billing.selectors.holds import find_rate
 from tenants import audit
 from tenants.actor import SYSTEM
-from tenants.outbound import OutboundFailed
 
 logger = logging.getLogger(__name__)
 
@@ -26,20 +25,16 @@ _LAST_DAYS = 5
 _CROSS_RATE = Context(prec=8)
 
 
-def has_due() -> bool:
-    """Return whether a draft lacks a rate that may be fetched."""
-    return bool(settings.ECB_RATES_URL and _list_missing())
+def list_due() -> list[tuple[str, str, Period]]:
+    """Return the pairs of currencies and the months for which a draft lacks a rate that may be fetched."""
+    return _list_missing() if settings.ECB_RATES_URL else []
 
 
 def fetch_due() -> None:
-    """Store the missing rates that the bank has. Calls its server, in no transaction."""
+    """Store the missing rates that the bank has. Calls its server, in no transaction. Raises `OutboundFailed`."""
     if not (url := settings.ECB_RATES_URL) or not (missing := _list_missing()):
         return
-    try:
-        published = ecb.fetch_rates(url)
-    except OutboundFailed as error:
-        logger.warning("fetching exchange rates failed: %s", error.message)
-        return
+    published = ecb.fetch_rates(url)
     for one, other, period in missing:
         if days := [day for day in period.days[-_LAST_DAYS:] if published.get(day, {}).keys() >= {one, other}]:
             _store(one, other, days[-1], published[days[-1]])

@@ -7,6 +7,7 @@ from functools import lru_cache, partial
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import QuerySet
 from stdnum import iban
 
 from billing.documents.pdf import write_pdf
@@ -20,16 +21,22 @@ from billing.selectors.charges import is_reopened
 from billing.selectors.recipients import load_recipients
 from tenants import mail
 from tenants.models import MailKind, OutgoingMail
+from tenants.periodic import skip_locked
 from tenants.services.mails import queue_bulk_mail
 
-# A month's invoices become final together. Small batches keep the clock process free for its other tasks.
+# A month's invoices become final together. Small batches keep each transaction short.
 MAIL_BATCH = 50
+
+
+def query_due() -> QuerySet[UnannouncedInvoice]:
+    """Return the final invoices whose mails are not queued yet."""
+    return UnannouncedInvoice.objects.all()
 
 
 @transaction.atomic
 def queue_due_mails() -> int:
     """Queue the mails of some final invoices, and return the number of invoices. Safe to run concurrently."""
-    rows = UnannouncedInvoice.objects.select_related("invoice").select_for_update(of=("self",), skip_locked=True)
+    rows = skip_locked(query_due().select_related("invoice"))
     invoices = [row.invoice for row in rows[:MAIL_BATCH]]
     recipients = load_recipients({invoice.organization_id for invoice in invoices})
     queue_bulk_mail(

@@ -20,6 +20,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.models import Organization
+from tenants.periodic import checkpoint
 
 # The last readings of a month arrive in this time, even after a short outage.
 DRAFT_DELAY = timedelta(hours=6)
@@ -29,6 +30,16 @@ BATCH = 250
 def has_due(*, now: datetime) -> bool:
     """Return whether a run has something to do. Each run checks the held drafts again."""
     return bool(_list_due_periods(now)) or _select_reviewed(now).exists() or _select_completed().exists()
+
+
+def list_due(*, now: datetime) -> list[object]:
+    """Return the keys of the work that a run must finish. A held draft waits for a person, and has its own alert."""
+    drafts = _select_reviewed(now).filter(hold_reasons=[]).order_by("month", "organization_id")
+    return [
+        *(("draft", period.month) for period in _list_due_periods(now)),
+        *(("complete", month) for month in _select_completed().values_list("month", flat=True)),
+        *drafts.values_list("pk", flat=True)[:BATCH],
+    ]
 
 
 def run_invoices(*, now: datetime) -> tuple[int, int]:
@@ -49,6 +60,7 @@ def draft_invoices(*, period: Period, now: datetime) -> int:
     drafted = 0
     while (count := _draft_batch(period, now)) is not None:
         drafted += count
+        checkpoint()
     return drafted
 
 
@@ -58,6 +70,7 @@ def finalize_invoices(*, now: datetime) -> int:
     while batch := _finalize_batch(rest, now):
         finalized, last = finalized + sum(draft.is_final for draft in batch), batch[-1]
         rest = Q(month__gt=last.month) | Q(month=last.month, organization__gt=last.organization_id)
+        checkpoint()
     _select_completed().update(final_at=now)
     return finalized
 

@@ -8,6 +8,7 @@ from uuid import UUID
 from django.conf import settings
 from django.db import transaction
 from django.db.models import Exists, F, OuterRef, Q, QuerySet
+from django.db.models.functions import Now
 
 from billing.enums import VatIdStatus
 from billing.models import BillingAccount, Invoice
@@ -22,6 +23,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.outbound import OutboundFailed
+from tenants.periodic import checkpoint
 
 BATCH = 100
 RETRY_AFTER_OUTAGE = timedelta(minutes=30)
@@ -29,9 +31,11 @@ RETRY_AFTER_OUTAGE = timedelta(minutes=30)
 RETRY_AFTER_REFUSAL = timedelta(days=1)
 
 
-def has_due(*, now: datetime) -> bool:
-    """Return whether VIES has to be asked."""
-    return bool(settings.VIES_URL) and _select_due(load_seller(), now).exists()
+def query_due(*, now: datetime | Now) -> QuerySet[BillingAccount]:
+    """Return the accounts about which VIES has to be asked."""
+    if not settings.VIES_URL:
+        return BillingAccount.objects.none()
+    return _select_due(load_seller(), now)
 
 
 def check_due(*, now: datetime) -> int:
@@ -41,6 +45,7 @@ def check_due(*, now: datetime) -> int:
     seller = load_seller()
     accounts = list(_select_due(seller, now).order_by(F("vat_retry_at").asc(nulls_first=True))[:BATCH])
     for account in accounts:
+        checkpoint()
         # A member or an operator may act while VIES answers, and that prevails.
         unchanged = BillingAccount.objects.filter(
             pk=account.pk, vat_id=account.vat_id, vat_evidence=account.vat_evidence
@@ -77,7 +82,7 @@ def discard_check(*, actor: Actor, account_id: UUID) -> None:
     audit.record(actor, action="operator.vat_id.check_discarded", target=account, changes=changes)
 
 
-def _select_due(seller: Party, now: datetime) -> QuerySet[BillingAccount]:
+def _select_due(seller: Party, now: datetime | Now) -> QuerySet[BillingAccount]:
     if not (seller.vat_id and is_in_eu(seller.country)):
         return BillingAccount.objects.none()
     abroad = [country for country in list_countries() if is_in_eu(country) and country != seller.country]

@@ -12,7 +12,7 @@ from django.db.models.functions import Least, Now
 from billing.enums import Meter
 from billing.models import Resource
 from billing.services.usage.periods import lock_resource
-from tenants.db_time import database_now
+from tenants.periodic import claim
 
 # A measurement that fails or is cut off is repeated after this time.
 CLAIM_TTL = timedelta(minutes=10)
@@ -24,23 +24,14 @@ def request_measurement(*, resource_id: UUID, within: timedelta) -> None:
     Resource.objects.filter(pk=resource_id).update(measure_due_at=Least("measure_due_at", Now() + within))
 
 
-def _select_due() -> QuerySet[Resource]:
-    return Resource.objects.filter(measure_due_at__lte=Now())
+def query_due() -> QuerySet[Resource]:
+    """Return the resources whose measurement is due, the most overdue first."""
+    return Resource.objects.filter(measure_due_at__lte=Now()).order_by("measure_due_at")
 
 
-def has_due() -> bool:
-    """Return whether any measurement is due. One query."""
-    return _select_due().exists()
-
-
-@transaction.atomic
 def claim_due() -> Resource | None:
     """Claim the most overdue measurement for `CLAIM_TTL`. Safe to call from several clock processes."""
-    resource = _select_due().select_for_update(no_key=True, skip_locked=True).order_by("measure_due_at").first()
-    if resource is not None:
-        resource.measure_due_at = database_now() + CLAIM_TTL
-        resource.save(update_fields=["measure_due_at"])
-    return resource
+    return next(iter(claim(query_due(), "measure_due_at", CLAIM_TTL)), None)
 
 
 @transaction.atomic

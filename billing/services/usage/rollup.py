@@ -19,23 +19,20 @@ from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
+from tenants.periodic import checkpoint, skip_locked
 
 # Changes to these resources wait for their batch.
 BATCH = 50
 
 
-def _select_due() -> QuerySet[ClosedPeriod]:
+def query_due() -> QuerySet[ClosedPeriod]:
+    """Return the final periods that are not folded yet."""
     return ClosedPeriod.objects.filter(final_at__isnull=False, folded_at=None)
-
-
-def has_due() -> bool:
-    """Return whether a final period is not folded yet. One query."""
-    return _select_due().exists()
 
 
 def roll_up_final_periods() -> None:
     """Fold every final period. Several processes may do this at once, and each may be cut off at any point."""
-    for month in _select_due().order_by("month").values_list("month", flat=True):
+    for month in query_due().order_by("month").values_list("month", flat=True):
         roll_up_period(period=Period(month))
 
 
@@ -44,9 +41,10 @@ def roll_up_period(*, period: Period) -> None:
     unfolded = _select_unfolded(period)
     resource_ids = list(unfolded.order_by("organization_id").values_list("pk", flat=True))
     for start in range(0, len(resource_ids), BATCH):
+        checkpoint()
         _roll_up_batch(period, resource_ids[start : start + BATCH])
     if not unfolded.exists():
-        _select_due().filter(month=period.month).update(folded_at=Now())
+        query_due().filter(month=period.month).update(folded_at=Now())
 
 
 def _select_spans(period: Period) -> QuerySet[UsageSpan]:
@@ -66,7 +64,7 @@ def _select_unfolded(period: Period) -> QuerySet[Resource]:
 @transaction.atomic
 def _roll_up_batch(period: Period, resource_ids: Sequence[UUID]) -> None:
     """Fold these resources. One that is being written is left to the next run, because waiting could deadlock."""
-    locked = Resource.objects.filter(pk__in=resource_ids).select_for_update(no_key=True, skip_locked=True)
+    locked = skip_locked(Resource.objects.filter(pk__in=resource_ids))
     # A second query, because another process may have folded them just before the lock.
     unfolded = _select_unfolded(period).filter(pk__in=list(locked.values_list("pk", flat=True)))
     owners = dict(unfolded.values_list("pk", "organization_id"))

@@ -200,6 +200,15 @@ groups:
           concern: overdue
           summary: Clusters are waiting for a worker. Check worker, clock, PostgreSQL and Redis.
           runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable
+      - alert: FlowplanePeriodicJobsFailing
+        expr: >-
+          count without (name) (max without (instance, pod, problem) (flowplane_periodic_job_problem) > 0) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          concern: periodic_jobs
+          summary: Some of the clock process's jobs ({{ $value }}) are overdue, hung or failing, or leave due work undone.
+          runbook: docs/runbook.md#a-periodic-job-has-a-problem
       - alert: FlowplaneClustersDown
         expr: max without (instance, pod) (flowplane_concerns{concern="unhealthy"}) > 0
         for: 2m

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from pathlib import Path
 
 from django.conf import settings
@@ -13,8 +12,6 @@ from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from provisioning.domain.notices import STATUS_PATH
 from provisioning.monitoring.status.documents import CONTENT_TYPES, render_documents
 from provisioning.monitoring.status.report import load_status
-
-logger = logging.getLogger(__name__)
 
 _ASSETS = {
     "console/console.css": "text/css",
@@ -50,6 +47,6 @@ class StatusCopier:
         except (Temporary, Permanent) as error:
             # The error's own message is about the backup store.
             cause = getattr(error.__cause__, "code", type(error.__cause__).__name__)
-            logger.warning("copying the status page failed (%s): check the settings FLOWPLANE_STATUS_S3_*", cause)
-        else:
-            self._has_assets = True
+            message = "The status page could not be copied. Check the settings FLOWPLANE_STATUS_S3_*."
+            raise Temporary(message, internal=str(cause)) from None
+        self._has_assets = True

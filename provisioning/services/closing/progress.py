@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from django.db import transaction
-from django.db.models import Q
+from django.db.models import Q, QuerySet
 from django.db.models.functions import Now
 
 from billing.errors import ProviderUnavailable
@@ -22,7 +22,6 @@ from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Backup, CaseStage, Cluster, Move, Orphan, SanctionCase
-from provisioning.services import stale_database
 from provisioning.services.backups import purge_backups
 from provisioning.services.changes import save_change
 from provisioning.services.closing import erasure
@@ -33,6 +32,7 @@ from tenants import audit
 from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.models import Closure, ClosureState, Organization, User
+from tenants.periodic import claim_each, isolating
 from tenants.roles import Role
 from tenants.services.closures import account_refusal
 
@@ -42,30 +42,21 @@ CHECK_INTERVAL = timedelta(minutes=10)
 DELETION_INTERVAL = timedelta(seconds=15)
 
 
-def has_due() -> bool:
-    """Return whether a closure is due. One query."""
-    return Closure.objects.filter(due_at__lte=Now()).exists()
+def query_due() -> QuerySet[Closure]:
+    """Return the closures whose next step is due, the most overdue first."""
+    return Closure.objects.filter(due_at__lte=Now()).order_by("due_at")
 
 
 def advance_due() -> None:
     """Take a batch of steps. Safe to run concurrently. Calls stores and the payment provider, in no transaction."""
-    for _ in range(BATCH):
-        if stale_database.is_stale() or (closure := _claim()) is None:
-            return
-        if closure.account_id:
-            _advance_account(closure)
-        elif closure.state == ClosureState.SETTLING:
-            _settle(closure)
-        else:
-            _delete_resources(closure)
-
-
-@transaction.atomic
-def _claim() -> Closure | None:
-    closure = Closure.objects.filter(due_at__lte=Now()).order_by("due_at").select_for_update(skip_locked=True).first()
-    if closure:
-        _update(closure, due_at=Now() + CHECK_INTERVAL)
-    return closure
+    for closure in claim_each(query_due, "due_at", CHECK_INTERVAL, limit=BATCH):
+        with isolating(closure):
+            if closure.account_id:
+                _advance_account(closure)
+            elif closure.state == ClosureState.SETTLING:
+                _settle(closure)
+            else:
+                _delete_resources(closure)
 
 
 def _update(closure: Closure, **fields: object) -> None:

@@ -5,7 +5,6 @@ A growth is an ordinary request, so the policy, the plan and billing judge it li
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
@@ -31,19 +30,16 @@ from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
 from provisioning.selectors.options import sizes_with_more_memory
 from provisioning.selectors.quota import find_largest_disk_gib
-from provisioning.services import stale_database
 from provisioning.services.changes import apply_change
 from provisioning.services.cluster.automatic_restarts import PARALLEL_RESTARTS
 from provisioning.services.cluster.disks import expand_disk
 from provisioning.services.notifications.growth_mails import record_obstacle
 from provisioning.services.validating.resizes import validate_resize
 from provisioning.services.validating.validation import ValidatedChange
-from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
+from tenants.periodic import isolating
 from tenants.roles import Permission
-
-logger = logging.getLogger(__name__)
 
 # How many may be open in one region. An expansion restarts nothing, and mostly waits for the storage driver.
 _PARALLEL = {OperationKind.EXPAND_DISK: 50, OperationKind.RESIZE: PARALLEL_RESTARTS}
@@ -52,26 +48,15 @@ _RETRY_AFTER = {OperationKind.EXPAND_DISK: timedelta(hours=1), OperationKind.RES
 _MAX_READING_AGE = timedelta(minutes=5)
 
 
-def has_due() -> bool:
-    """Return whether `grow_due` has work."""
-    return _select_due().exists()
-
-
 def grow_due() -> None:
     """Grow the clusters whose last reading calls for it, the fullest first."""
-    cluster_ids = list(_select_due().order_by("-reading__fill_percent").values_list("pk", flat=True))
-    if not cluster_ids or stale_database.is_stale():
-        return
-    for cluster_id in cluster_ids:
-        try:
+    for cluster_id in list(query_candidates().order_by("-reading__fill_percent").values_list("pk", flat=True)):
+        with isolating(Cluster(pk=cluster_id)):
             _grow(cluster_id)
-        except Exception as error:  # error boundary: one cluster must not keep the others from growing
-            if is_unavailable(error):
-                raise
-            logger.exception("automatic growth failed", extra={"cluster_id": cluster_id})
 
 
-def _select_due() -> ClusterQuerySet:
+def query_candidates() -> ClusterQuerySet:
+    """Return the clusters that are filling, or could not grow. One that has reached its ceiling stays among them."""
     return Cluster.objects.counted().filter(
         HAS_CEILING,
         Q(reading__fill_percent__gte=GROWTH_PERCENT) | ~Q(growth_obstacles={}),
@@ -85,7 +70,7 @@ def _select_due() -> ClusterQuerySet:
 
 @transaction.atomic
 def _grow(cluster_id: UUID) -> None:
-    row = _select_due().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
+    row = query_candidates().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
     if row is None:
         return
     nodes = row.reading.nodes

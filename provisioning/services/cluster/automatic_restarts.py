@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-import logging
 from datetime import timedelta
 
 from django.db import transaction
-from django.db.models import Exists, F, OuterRef, Q
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
-from common.errors import ControlPlaneError
 from provisioning.conditions import SETTINGS_CHANGED
 from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
-from provisioning.services import stale_database, store_folders
+from provisioning.services import store_folders
 from provisioning.services.cluster import clusters
 from tenants.actor import Actor, PrincipalKind
+from tenants.periodic import isolating
 from tenants.roles import Permission
-
-logger = logging.getLogger(__name__)
 
 # A setting with which no node starts keeps these slots taken, and so reaches no further clusters of the region.
 PARALLEL_RESTARTS = 5
@@ -46,8 +43,8 @@ _IS_HEALTHY = [
 ]
 
 
-def restart_outdated() -> None:
-    """Begin rolling restarts. A single node keeps its settings until its next start, because it would be down."""
+def query_outdated() -> QuerySet[Cluster]:
+    """Return the clusters that need a restart. A single node would be down, so it waits for its next start."""
     outdated = Cluster.objects.named().filter(
         ~Exists(Operation.objects.filter(_BLOCKS_RESTART, cluster=OuterRef("pk"))),
         _HAS_OLD_SETTINGS | _HAS_OLD_KEYS,
@@ -59,18 +56,18 @@ def restart_outdated() -> None:
         region__unreachable_since=None,
     )
     # Their backups must reach the new store first. `store_upkeep` restarts them afterwards.
-    rows = list(outdated.exclude(store_folders.is_changing_store()).order_by("created_at"))
-    if not rows or stale_database.is_stale():
-        return
+    return outdated.exclude(store_folders.is_changing_store())
+
+
+def restart_outdated() -> None:
+    """Begin rolling restarts."""
     busy_regions: set[str] = set()
-    for row in rows:
+    for row in query_outdated().order_by("created_at"):
         if row.region_id in busy_regions or not has_free_slot(row):
             busy_regions.add(row.region_id)
             continue
-        try:
+        with isolating(row):
             request_restart(row, NEW_SETTINGS)
-        except ControlPlaneError as error:
-            logger.warning("a restart for new settings was refused: %s", error.message, extra={"cluster_id": row.pk})
 
 
 def has_free_slot(row: Cluster) -> bool:

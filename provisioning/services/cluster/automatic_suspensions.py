@@ -12,6 +12,7 @@ from uuid import UUID
 
 from django.db import transaction
 from django.db.models import F, Q, QuerySet
+from django.db.models.functions import Now
 
 from billing.enums import BudgetAction
 from billing.selectors.budgets import list_armed_budgets, list_suspension_orders
@@ -24,11 +25,9 @@ from provisioning.policy.confirmations import needs_confirmation
 from provisioning.policy.kinds import list_kinds
 from provisioning.policy.suspensions import Suspension, choose_suspension
 from provisioning.selectors import suspensions as read
-from provisioning.services import stale_database
 from provisioning.services.cluster.clusters import resume_cluster, suspend_cluster
-from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
-from tenants.db_time import database_now
+from tenants.periodic import isolating, skip_locked
 from tenants.roles import Permission
 
 logger = logging.getLogger(__name__)
@@ -46,21 +45,6 @@ _ACTOR_LABELS = {
     SuspensionReason.BUDGET_AT_NIGHT: "Budget’s night rule",
     SuspensionReason.BUDGET: "Budget",
 }
-
-
-def has_due() -> bool:
-    """Return whether `run_due` has work. Three statements."""
-    now = database_now()
-    return budget_evaluation.list_due(now).exists() or _list_due(now).exists()
-
-
-def run_due() -> None:
-    """Evaluate a batch of budgets and check a batch of clusters, unless the database is stale."""
-    if not stale_database.is_stale():
-        try:
-            evaluate_due_budgets(now=database_now())
-        finally:  # a budget that fails must not keep clusters suspended
-            check_due_clusters(now=database_now())
 
 
 def evaluate_due_budgets(*, now: datetime) -> None:
@@ -85,16 +69,13 @@ def request_checks(clusters: Iterable[Cluster], *, now: datetime) -> None:
 
 def check_due_clusters(*, now: datetime) -> None:
     """Suspend or resume a batch of due clusters. A refused change is tried again a minute later."""
-    for cluster_id in list(_list_due(now).order_by("due_at").values_list("pk", flat=True)[:BATCH]):
-        try:
+    for cluster_id in list(query_due(now).order_by("due_at").values_list("pk", flat=True)[:BATCH]):
+        with isolating(Cluster(pk=cluster_id)):
             _check_cluster(cluster_id, now)
-        except Exception as error:  # error boundary: one cluster must not block the rest of the batch
-            if is_unavailable(error):
-                raise
-            logger.exception("suspension check failed", extra={"cluster_id": cluster_id})
 
 
-def _list_due(now: datetime) -> QuerySet[SuspensionState]:
+def query_due(now: datetime | Now) -> QuerySet[SuspensionState]:
+    """Return the states of the clusters that `check_due_clusters` would check."""
     has_changed = ~Q(checked_generation=F("cluster__spec_generation"))
     is_disarmed = Q(reason__in=_BUDGET_REASONS.values()) & ~Q(
         organization__in=list_armed_budgets().values("organization")
@@ -107,8 +88,8 @@ def _list_due(now: datetime) -> QuerySet[SuspensionState]:
 @transaction.atomic
 def _check_cluster(cluster_id: UUID, now: datetime) -> None:
     # The cluster is locked first, as for any change. Its stage and protection then hold until it is suspended.
-    cluster = Cluster.objects.select_for_update(no_key=True, skip_locked=True).filter(pk=cluster_id).first()
-    due = _list_due(now).select_for_update(of=("self",)).filter(pk=cluster_id)
+    cluster = skip_locked(Cluster.objects.filter(pk=cluster_id)).first()
+    due = query_due(now).select_for_update(of=("self",)).filter(pk=cluster_id)
     if cluster is None or (state := due.first()) is None:
         return
     overruled_at = read.find_overruled_at(cluster)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Any
 from uuid import UUID
 
 from django.db import transaction
@@ -22,8 +21,8 @@ from provisioning.models.clusters import has_backup_of_sleep
 from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.services import drills
 from provisioning.services.cluster.clusters import back_up_cluster
-from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
+from tenants.periodic import claim, isolating
 from tenants.roles import Permission
 
 logger = logging.getLogger(__name__)
@@ -40,88 +39,96 @@ MAX_BACKUP_DELAY = timedelta(minutes=5)
 DRILL_TIMEOUT = timedelta(hours=1)
 
 
-def start_due_backups() -> int:
-    """Start the backups that are due, and return how many started. A rejected backup is retried an hour later."""
+def query_due_backups() -> QuerySet[Cluster]:
+    """Return the clusters whose scheduled backup can start now."""
     # A backup lets a new operation finish, but does not wait for one that is held up. A move takes its own backups.
     is_awaited = Q(created_at__gt=Now() - MAX_BACKUP_DELAY) | Q(
         kind__in=(OperationKind.BACK_UP, *MOVE_KINDS), move__switched_at=None
     )
-    due = _idle_and_due("backup_due_at", is_awaited).values(
-        "pk", "organization_id", "backup_every_hours", "backup_due_at"
-    )
     # Nothing has changed, so the backup waits for the next wake.
-    due = due.exclude(has_backup_of_sleep(), is_asleep=True)
-    return sum(_try_start(_start_backup, row, "backup_due_at") for row in due[:BATCH])
+    return _idle_and_due("backup_due_at", is_awaited).exclude(has_backup_of_sleep(), is_asleep=True)
 
 
-def _try_start(start: Callable[[dict[str, Any]], bool], row: dict[str, Any], field: str) -> bool:
+def start_due_backups() -> int:
+    """Start the backups that are due, and return how many started. A rejected backup is retried an hour later."""
+    return sum(_try_start(_start_backup, row, "backup_due_at") for row in query_due_backups()[:BATCH])
+
+
+def _try_start(start: Callable[[Cluster], bool], row: Cluster, field: str) -> bool:
     """Start one cluster's scheduled run. On an error, postpone it by an hour without affecting other clusters."""
-    try:
-        return start(row)
-    except Exception as error:  # error boundary: one cluster must not block the rest of the batch
-        if is_unavailable(error):
-            raise
-        logger.exception("scheduled run failed to start", extra={"cluster_id": row["pk"]})
-        Cluster.objects.filter(pk=row["pk"], **{field: row[field]}).update(**{field: Now() + RETRY_DELAY})
-        return False
+    has_started = False
+    with isolating(row) as outcome:
+        has_started = start(row)
+    if outcome.error:
+        _select_unclaimed(row, field).update(**{field: Now() + RETRY_DELAY})
+    return has_started
+
+
+def _select_unclaimed(row: Cluster, field: str) -> QuerySet[Cluster]:
+    return Cluster.objects.filter(pk=row.pk, **{field: getattr(row, field)})
 
 
 @transaction.atomic
-def _start_backup(row: dict[str, Any]) -> bool:
+def _start_backup(row: Cluster) -> bool:
     """Claim the run and request the backup atomically. A crash between the two would skip a backup."""
-    next_due = Now() + timedelta(hours=row["backup_every_hours"])
-    claimed = Cluster.objects.filter(pk=row["pk"], backup_due_at=row["backup_due_at"])
-    if not claimed.update(backup_due_at=next_due):
+    if not claim(_select_unclaimed(row, "backup_due_at"), "backup_due_at", timedelta(hours=row.backup_every_hours)):
         return False
     try:
         with transaction.atomic():
-            back_up_cluster(actor=_schedule_actor(row), cluster_id=row["pk"], reason=BackupReason.SCHEDULED)
+            back_up_cluster(actor=_schedule_actor(row), cluster_id=row.pk, reason=BackupReason.SCHEDULED)
     except ControlPlaneError as error:
-        logger.warning("scheduled backup not started: %s", error.code, extra={"cluster_id": row["pk"]})
-        Cluster.objects.filter(pk=row["pk"]).update(backup_due_at=Now() + RETRY_DELAY)
+        logger.warning("scheduled backup not started: %s", error.code, extra={"cluster_id": row.pk})
+        Cluster.objects.filter(pk=row.pk).update(backup_due_at=Now() + RETRY_DELAY)
         return False
     return True
 
 
+def query_due_drills() -> QuerySet[Cluster]:
+    """Return the clusters whose scheduled restore test can start now."""
+    return _idle_and_due("drill_due_at", Q())
+
+
 def start_due_drills() -> int:
     """Start the restore tests that are due, each on its cluster's newest backup. Return how many started."""
-    due = _idle_and_due("drill_due_at", Q()).values("pk", "organization_id", "drill_every_days", "drill_due_at")
-    return sum(_try_start(_start_drill, row, "drill_due_at") for row in due[:BATCH])
+    return sum(_try_start(_start_drill, row, "drill_due_at") for row in query_due_drills()[:BATCH])
 
 
 @transaction.atomic
-def _start_drill(row: dict[str, Any]) -> bool:
+def _start_drill(row: Cluster) -> bool:
     """Claim the run and request the restore test atomically.
 
     If another test is in progress, retry in an hour rather than at the next interval. Clusters come due in the same
     order each interval, so the last ones would otherwise never be tested.
     """
-    next_due = Now() + timedelta(days=row["drill_every_days"])
-    claimed = Cluster.objects.filter(pk=row["pk"], drill_due_at=row["drill_due_at"])
-    usable = Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
+    claimed = claim(_select_unclaimed(row, "drill_due_at"), "drill_due_at", timedelta(days=row.drill_every_days))
+    usable = Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=row.pk, state=BackupState.COMPLETED)
     newest = usable.order_by("-number").first()
-    if not claimed.update(drill_due_at=next_due) or newest is None:
+    if not claimed or newest is None:
         return False
     try:
         with transaction.atomic():
             drills.drill_backup(actor=_schedule_actor(row), backup_id=newest.pk)
     except ControlPlaneError as error:
-        logger.warning("scheduled restore test not started: %s", error.code, extra={"cluster_id": row["pk"]})
+        logger.warning("scheduled restore test not started: %s", error.code, extra={"cluster_id": row.pk})
         if isinstance(error, OperationInProgress | NoRegionAvailable | InMaintenance):
-            Cluster.objects.filter(pk=row["pk"]).update(drill_due_at=Now() + DRILL_TIMEOUT)
+            Cluster.objects.filter(pk=row.pk).update(drill_due_at=Now() + DRILL_TIMEOUT)
         return False
     return True
 
 
 def fail_timed_out_drills() -> int:
     """Fail the restore tests whose copy was not healthy in time, and return their number."""
-    return sum(_fail_if_timed_out(cluster_id) for cluster_id in list(_timed_out_copies().values_list("pk", flat=True)))
+    count = 0
+    for row in query_timed_out_copies():
+        with isolating(row):
+            count += _fail_if_timed_out(row.pk)
+    return count
 
 
 @transaction.atomic
 def _fail_if_timed_out(cluster_id: UUID) -> bool:
     """Fail one restore test. Recheck under the row lock, because a worker may just have found the copy healthy."""
-    row = _timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
+    row = query_timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
     if row is None:
         return False
     if is_true(from_json(row.conditions), ConditionType.AVAILABLE):
@@ -134,11 +141,12 @@ def _fail_if_timed_out(cluster_id: UUID) -> bool:
     return True
 
 
-def _timed_out_copies() -> QuerySet[Cluster]:
+def query_timed_out_copies() -> QuerySet[Cluster]:
+    """Return the copies of the restore tests that have taken too long."""
     return drills.in_progress().filter(created_at__lt=Now() - DRILL_TIMEOUT, region__maintenance_since=None)
 
 
-def _idle_and_due(field: str, is_awaited: Q) -> Any:
+def _idle_and_due(field: str, is_awaited: Q) -> QuerySet[Cluster]:
     """Return running clusters whose `field` is due, most overdue first.
 
     Skips those with an open operation that `is_awaited` matches, and regions in maintenance.
@@ -149,12 +157,12 @@ def _idle_and_due(field: str, is_awaited: Q) -> Any:
     return rows.filter(~Exists(busy), **{f"{field}__lte": Now()}).order_by(F(field))
 
 
-def _schedule_actor(row: dict[str, Any]) -> Actor:
+def _schedule_actor(row: Cluster) -> Actor:
     """Return the system actor that runs schedules in a cluster's organization."""
     return Actor(
         kind=PrincipalKind.SYSTEM,
         principal_id="",
         label="Schedule",
-        organization_id=row["organization_id"],
+        organization_id=row.organization_id,
         permissions=frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE}),
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import Counter
 from datetime import datetime, timedelta
 from functools import reduce
@@ -19,12 +18,10 @@ from provisioning.policy.maintenance import MaintenanceState
 from provisioning.selectors.maintenance import all_waiting, planned_start
 from provisioning.services.maintenance import pending
 from provisioning.services.maintenance.kinds import KINDS, STARTERS
-from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
+from tenants.periodic import isolating, skip_locked
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
-
-logger = logging.getLogger(__name__)
 
 BATCH = 500
 MAX_STARTS = 25
@@ -72,7 +69,7 @@ def start_due(now: datetime) -> None:
     for region, running in in_region.items():
         rows = rows.exclude(cluster__region=region, max_parallel__lte=running)
     with transaction.atomic():
-        batch = list(rows.select_for_update(of=("self",), skip_locked=True).order_by("due_at", "pk")[:BATCH])
+        batch = list(skip_locked(rows).order_by("due_at", "pk")[:BATCH])
         missed = {row for row in batch if planned_start(row, now) != now}
         pending.replan(missed, now)
     tried = set()
@@ -110,17 +107,14 @@ def _try_start(seen: PendingMaintenance, now: datetime) -> bool:
     running = _started().filter(cluster__region=cluster.region_id)
     if row is None or not pending.is_needed(row) or running.count() >= row.max_parallel:
         return False
-    try:
-        with transaction.atomic():
-            pending.start(actor_in(row.organization_id), row)
-    except ControlPlaneError as error:
-        refusal = error.message
-    except Exception as error:  # error boundary: one cluster must not block the rest of the batch
-        if is_unavailable(error):
-            raise
-        logger.exception("maintenance failed to start", extra={"cluster_id": row.cluster_id})
-        refusal = "Flowplane could not start this maintenance, and tries again."
-    else:
-        return True
+    refusal = "Flowplane could not start this maintenance, and tries again."
+    with isolating(cluster):
+        try:
+            with transaction.atomic():
+                pending.start(actor_in(row.organization_id), row)
+        except ControlPlaneError as error:
+            refusal = error.message
+        else:
+            return True
     all_waiting().filter(pk=row.pk).update(refusal=refusal, due_at=planned_start(row, now + RETRY_DELAY))
     return False

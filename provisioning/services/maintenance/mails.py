@@ -15,6 +15,7 @@ from tenants import mail
 from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.models import MailKind, Membership, OutgoingMail
+from tenants.periodic import skip_locked
 from tenants.roles import Role
 
 BATCH = 200
@@ -26,7 +27,7 @@ def queue_due_mails(now: datetime) -> None:
     is_near = Q(due_at__lte=now + REMINDER)
     rows = PendingMaintenance.objects.exclude(state=MaintenanceState.CANCELLED)
     due = rows.filter(Q(mailed_at=None) | Q(is_near, is_reminded=False, state=MaintenanceState.WAITING))
-    due = due.exclude(cluster__lifecycle=Lifecycle.DELETED).select_for_update(of=("self",), skip_locked=True)
+    due = skip_locked(due.exclude(cluster__lifecycle=Lifecycle.DELETED))
     batch = dict(due.order_by("organization").values_list("pk", "organization")[:BATCH])
     rows.filter(pk__in=batch).update(mailed_at=now)
     rows.filter(is_near, pk__in=batch).update(is_reminded=True)

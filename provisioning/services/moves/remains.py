@@ -21,10 +21,10 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Move, Region
 from provisioning.models.stores import FolderRole
 from provisioning.selectors.moves import bucket_of
-from provisioning.services import deletion_reports, orphans, stale_database
+from provisioning.services import deletion_reports, orphans
 from provisioning.services.moves.address import publish_address, write_owner
-from provisioning.sql import is_unavailable
 from tenants.db_time import database_now
+from tenants.periodic import claim_each, isolating
 
 logger = logging.getLogger(__name__)
 
@@ -48,7 +48,8 @@ _HAS_ENGINE_WORK = Q(
 )
 
 
-def _due() -> QuerySet[Move]:
+def query_due() -> QuerySet[Move]:
+    """Return the moves that have such work now."""
     return Move.objects.filter(
         _HAS_ENGINE_WORK | _NEEDS_RECORD | Q(needs_copy=True),
         Q(switched_at__isnull=False) | ~Q(operation__state__in=OPEN_STATES),
@@ -57,38 +58,21 @@ def _due() -> QuerySet[Move]:
     )
 
 
-def has_due() -> bool:
-    """Return whether any move has such work now. One query while none has."""
-    return _due().exists() and not stale_database.is_stale()
-
-
 def clear_due() -> None:
     """Do the next piece of that work for each move. The parts are independent, because a region may be lost in part."""
-    for _ in range(MOVES_PER_PASS):
-        if (move := _claim()) is None:
-            return
+    # The cluster's fencing token is read with the flags, so it is older than that of any later move to that region.
+    due = query_due().select_related("cluster__region", "old_region", "operation").order_by("due_at")
+    for move in claim_each(due.all, "due_at", CLAIM_TTL, limit=MOVES_PER_PASS):
         error_message = ""
         for part in (_publish, _clear_engine, _copy_rest):
-            try:
-                part(move)
-            except ControlPlaneError as error:
-                error_message = error.message
-            except Exception as error:  # error boundary: one cluster must not block the others
-                if is_unavailable(error):
-                    raise
-                logger.exception("clearing up after a move failed", extra={"cluster_id": move.cluster_id})
+            with isolating(move.cluster) as outcome:
+                try:
+                    part(move)
+                except ControlPlaneError as error:
+                    error_message = error.message
+            if outcome.error:
                 error_message = "An unexpected error occurred. See the clock process’s log."
         _save(move, error_message=error_message, due_at=Now() + (RETRY_DELAY if error_message else POLL_INTERVAL))
-
-
-@transaction.atomic
-def _claim() -> Move | None:
-    rows = _due().select_for_update(of=("self",), skip_locked=True)
-    # The cluster's fencing token is read with the flags, so it is older than that of any later move to that region.
-    move = rows.select_related("cluster__region", "old_region", "operation").order_by("due_at").first()
-    if move is not None:
-        _save(move, due_at=Now() + CLAIM_TTL)
-    return move
 
 
 def _save(move: Move, **fields: Any) -> None:
@@ -156,20 +140,16 @@ def _copy_rest(move: Move) -> None:
     _save(move, needs_copy=False)
 
 
-def _lacking_owner() -> QuerySet[Move]:
+def query_lacking_owner() -> QuerySet[Move]:
+    """Return the recoveries of which the old engine's store does not know yet."""
     return Move.objects.filter(needs_owner=True, has_old_engine=True, cluster__deleted_at=None)
-
-
-def has_due_owners() -> bool:
-    """Return whether an old engine's store does not know of its recovery yet."""
-    return _lacking_owner().exists()
 
 
 def write_due_owners() -> None:
     """Fence through the stores that answer again. One that does not is no error, because it was declared lost."""
-    for region in Region.objects.filter(pk__in=_lacking_owner().values("old_region")):
-        with suppress(ControlPlaneError):
+    for region in Region.objects.filter(pk__in=query_lacking_owner().values("old_region")):
+        with isolating(region), suppress(ControlPlaneError):
             bucket = bucket_of(region)
-            for move in _lacking_owner().filter(old_region=region):
+            for move in query_lacking_owner().filter(old_region=region):
                 write_owner(bucket, move.cluster_id, move.number)
                 _save(move, needs_owner=False)

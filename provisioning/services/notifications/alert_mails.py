@@ -23,6 +23,7 @@ from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import MailKind, Membership, OutgoingMail
+from tenants.periodic import skip_locked
 from tenants.roles import PERMISSIONS, Permission
 
 # The least time between two mails to one member about one cluster.
@@ -67,14 +68,18 @@ def enqueue_unobserved() -> int:
     return idle.filter(pk__in=oldest).update(due_at=Now())
 
 
-@transaction.atomic
-def queue_due_mails() -> int:
-    """Queue a mail for each member whose last one is outdated, and return their number. Safe to run concurrently."""
+def query_due() -> QuerySet[AlertSubscription]:
+    """Return the subscriptions whose last mail is outdated."""
     is_well, was_well = Q(cluster__attention=0), Q(mailed_attention=0)
     has_changed = (is_well ^ was_well) & (Q(mailed_at=None) | Q(mailed_at__lte=Now() - MAIL_INTERVAL))
     has_further = Q(cluster__attention__gt=F("mailed_attention"), mailed_at__lte=Now() - FURTHER_ALERT_INTERVAL)
-    rows = _active().filter(has_changed | has_further).select_related("cluster", "membership__user")
-    due = list(rows.select_for_update(of=("self",), skip_locked=True)[:MAIL_BATCH])
+    return _active().filter(has_changed | has_further)
+
+
+@transaction.atomic
+def queue_due_mails() -> int:
+    """Queue a mail for each of those, and return their number. Safe to run concurrently."""
+    due = list(skip_locked(query_due().select_related("cluster", "membership__user"))[:MAIL_BATCH])
     for row in due:
         attention, user = row.cluster.attention, row.membership.user
         AlertSubscription.objects.filter(pk=row.pk).update(mailed_attention=attention, mailed_at=Now())

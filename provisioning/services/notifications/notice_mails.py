@@ -9,18 +9,14 @@ from provisioning.models import Announcement
 from provisioning.selectors.service_notices import describe_notices, query_recipients
 from tenants import mail
 from tenants.models import MailKind, OutgoingMail
+from tenants.periodic import skip_locked
 from tenants.services.mails import queue_bulk_mail
-
-
-def has_due() -> bool:
-    """Return whether a mailing waits to be queued."""
-    return _query_due().exists()
 
 
 @transaction.atomic
 def queue_due_mails() -> None:
     """Queue each mailing whole or not at all, so that neither a crash nor a second clock process repeats a mail."""
-    for row in _query_due().select_for_update(skip_locked=True):
+    for row in skip_locked(query_due()):
         subject_id = f"{row.pk}/{row.mailings}"
         # Dropping the replaced mails one by one would delay the new ones.
         unsent = OutgoingMail.objects.filter(kind=MailKind.SERVICE_NOTICE, due_at__isnull=False)
@@ -38,7 +34,8 @@ def register_topic() -> None:
     mail.TOPIC_FINDERS[MailKind.SERVICE_NOTICE] = _find_topic
 
 
-def _query_due() -> QuerySet[Announcement]:
+def query_due() -> QuerySet[Announcement]:
+    """Return the notices with a mailing that waits to be queued."""
     return Announcement.objects.filter(mailings__gt=F("queued_mailing"))
 
 

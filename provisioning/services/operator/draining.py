@@ -26,6 +26,7 @@ from provisioning.services.maintenance import pending
 from provisioning.services.moves.warnings import MAX_NAMED, describe_lost_labels
 from provisioning.services.operator.run import ActionRun
 from tenants.db_time import database_now
+from tenants.periodic import skip_locked
 
 # How soon the clusters move -> the time until the deadline.
 PACES = {"windows": NOTICE + GRACE, "now": timedelta(0)}
@@ -87,7 +88,7 @@ def _cancel_moves(region: Region) -> int:
 def plan_moves() -> None:
     """Give a pending move to each cluster of a draining region that lacks one, also after an undone deletion."""
     draining = Region.objects.exclude(drain_deadline=None).filter(cluster_count__gt=0, lost_since=None)
-    for region in draining.select_for_update(no_key=True, skip_locked=True):
+    for region in skip_locked(draining):
         assert region.drain_deadline is not None
         now = database_now()
         failed = PendingMaintenance.objects.filter(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -11,7 +10,7 @@ from contextlib import suppress
 from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
-from common.errors import Conflict, ControlPlaneError
+from common.errors import Conflict
 from provisioning import policy
 from provisioning.domain.enums import OperationKind, OperationState, Stage
 from provisioning.domain.notices import NoticeKind
@@ -20,15 +19,13 @@ from provisioning.errors import NoRegionAvailable
 from provisioning.models import Cluster, Operation, Region
 from provisioning.selectors.moves import choose_target, list_targets
 from provisioning.selectors.situations import situation_of
-from provisioning.services import stale_database
 from provisioning.services.moves import warnings
 from provisioning.services.moves.requests import recover_cluster
 from provisioning.services.operator import notices
 from provisioning.services.operator.run import ActionRun, within
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
-
-logger = logging.getLogger(__name__)
+from tenants.periodic import isolating
 
 # A preview reads no further archives after this long.
 READ_SECONDS = 5.0
@@ -101,8 +98,13 @@ def _describe(region: Region, *, reads_archives: bool) -> Iterator[str]:
                 yield f"“{row.name}” goes to “{target.pk}”. {warnings.describe_recovered_time(row, target.pk)}"
 
 
-def _due() -> QuerySet[Cluster]:
-    """A recovery that has failed waits for a person. A region that has answered since needs another declaration."""
+def query_due() -> QuerySet[Cluster]:
+    """Return the clusters that wait for their recovery to be requested. One cheap query while no region is lost.
+
+    A recovery that has failed waits for a person. A region that has answered since needs another declaration.
+    """
+    if not Region.objects.exclude(lost_since=None).exists():
+        return Cluster.objects.none()
     recoveries = Operation.objects.filter(
         cluster=OuterRef("pk"), kind=OperationKind.RECOVER, created_at__gte=OuterRef("region__lost_since")
     )
@@ -115,19 +117,12 @@ def _due() -> QuerySet[Cluster]:
     )
 
 
-def has_due() -> bool:
-    """Return whether a cluster waits for its recovery to be requested. One cheap query while no region is lost."""
-    return Region.objects.exclude(lost_since=None).exists() and _due().exists() and not stale_database.is_stale()
-
-
 def recover_due() -> None:
     """Request those recoveries. The expected generation keeps two clock processes from requesting one twice."""
-    for row, target in _plan(_due()):
+    for row, target in _plan(query_due()):
         if isinstance(target, Region):
             actor = within(SYSTEM, row.organization_id)
-            try:
+            with isolating(row):
                 recover_cluster(
                     actor=actor, cluster_id=row.pk, region=target.pk, expected_generation=row.spec_generation
                 )
-            except ControlPlaneError as error:
-                logger.warning("a recovery was refused: %s", error.code, extra={"cluster_id": row.pk})

@@ -23,14 +23,9 @@ def request_checks(regions: QuerySet[Region], releases: QuerySet[Release]) -> No
         _change(region, added=_offered(releases.exclude(pk__in=running)))
 
 
-def has_due() -> bool:
-    """Return whether `verify_due` has work."""
-    return _list_due().exists()
-
-
 def verify_due() -> None:
     """Ask each region for its unverified releases. A missing image stays among them until it is there."""
-    for region in _list_due():
+    for region in query_unverified():
         wanted = _offered(Release.objects.filter(pk__in=region.unverified_releases))
         try:
             lacking = executor.backend_of(region.slug, region.backend).verify_releases(wanted)
@@ -43,7 +38,8 @@ def verify_due() -> None:
         Region.objects.filter(pk=region.pk).update(image_check=result if lacking else "")
 
 
-def _list_due() -> QuerySet[Region]:
+def query_unverified() -> QuerySet[Region]:
+    """Return the regions that `verify_due` would ask. One that lacks an image stays among them."""
     # After an operator has emptied the list, one more call deletes what the check has left in the region.
     reachable = Region.objects.filter(maintenance_since=None, unreachable_since=None)
     return reachable.exclude(unverified_releases=[], image_check="")

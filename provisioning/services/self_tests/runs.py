@@ -22,6 +22,7 @@ from provisioning.services.orphans import NEW_CLUSTER_GRACE
 from provisioning.services.self_tests.checks import run_checks
 from provisioning.services.self_tests.cleanup import delete_resources
 from provisioning.services.self_tests.temporary_cluster import Waiter, build_desired
+from tenants.periodic import checkpoint, claim, isolating
 
 # A cloud may have to start a machine, or to create a load balancer.
 STEP_SECONDS = 300
@@ -62,28 +63,19 @@ def run_now(region: Region, options: RunOptions) -> SelfTest:
     return test
 
 
-def has_queued() -> bool:
-    """Return whether `run_queued` has work."""
-    return _list_queued().exists() and not stale_database.is_stale()
-
-
 def run_queued() -> None:
     """Run the oldest test that an operator has requested. This takes minutes."""
-    test = _list_queued().first()
+    test = query_queued().first()
     if test is not None and _claim(test):
         _run(test, RunOptions())
 
 
-def has_abandoned() -> bool:
-    """Return whether `end_abandoned` has work."""
-    return _list_abandoned().exists() and not stale_database.is_stale()
-
-
 def end_abandoned() -> None:
-    """Clean up after the tests whose process has died, or whose cleanup has failed."""
-    for test in _list_abandoned():
+    """Clean up after the abandoned tests."""
+    for test in query_abandoned():
         if _claim(test):
-            _end(test, _INTERRUPTED, RunOptions())
+            with isolating(test):
+                _end(test, _INTERRUPTED, RunOptions())
 
 
 def _list_workable() -> QuerySet[SelfTest]:
@@ -91,11 +83,13 @@ def _list_workable() -> QuerySet[SelfTest]:
     return tests.select_related("region").order_by("created_at")
 
 
-def _list_queued() -> QuerySet[SelfTest]:
+def query_queued() -> QuerySet[SelfTest]:
+    """Return the tests that wait for the clock process."""
     return _list_workable().filter(lease_expires_at=None)
 
 
-def _list_abandoned() -> QuerySet[SelfTest]:
+def query_abandoned() -> QuerySet[SelfTest]:
+    """Return the tests whose process has died, or whose cleanup has failed."""
     return _list_workable().filter(lease_expires_at__lt=Now())
 
 
@@ -108,7 +102,7 @@ def _queue(slug: str) -> SelfTest:
         raise Conflict("No region can be tested while the database is stale.")
     if not Size.objects.exists() or not Channel.objects.exists():
         raise Conflict("A test needs a size and a channel. Add them to the catalogue.")
-    for abandoned in _list_abandoned().filter(region=region):
+    for abandoned in query_abandoned().filter(region=region):
         _end_checks(abandoned, _INTERRUPTED)
     test, _ = SelfTest.objects.get_or_create(region=region, checks_ended_at=None)
     if test.lease_expires_at is not None:
@@ -119,7 +113,7 @@ def _queue(slug: str) -> SelfTest:
 
 def _claim(test: SelfTest) -> bool:
     unchanged = SelfTest.objects.filter(pk=test.pk, lease_expires_at=test.lease_expires_at)
-    return bool(unchanged.update(lease_expires_at=Now() + LEASE))
+    return bool(claim(unchanged, "lease_expires_at", LEASE))
 
 
 def _renew(rows: QuerySet[SelfTest], **changes: object) -> None:
@@ -130,6 +124,7 @@ def _renew(rows: QuerySet[SelfTest], **changes: object) -> None:
 
 def _build_waiter(rows: QuerySet[SelfTest], options: RunOptions) -> Waiter:
     def on_wait(reason: str) -> None:
+        checkpoint()
         _renew(rows)
         options.on_wait(reason)
 

@@ -5,7 +5,6 @@ A marked backup stays completed and may still be tried, because an operator can 
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterable
 from datetime import timedelta
 from uuid import UUID
@@ -19,9 +18,8 @@ from provisioning.backends.engine.stores.backup_check import BackupCheck
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
 from provisioning.domain.enums import BackupDamage, BackupState
 from provisioning.models import IS_MANAGED, Backup, Cluster
-from provisioning.services import stale_database, store_folders
-
-logger = logging.getLogger(__name__)
+from provisioning.services import store_folders
+from tenants.periodic import claim_each, isolating
 
 CHECK_INTERVAL = timedelta(hours=6)
 # For a damaged backup, and after a check that has failed.
@@ -49,23 +47,19 @@ def record_restored(backup_id: UUID) -> None:
     Backup.objects.filter(pk=backup_id).exclude(damage=BackupDamage.NONE).update(damage=BackupDamage.NONE)
 
 
-def has_due() -> bool:
-    """Return whether any backup is due for a check. One query."""
-    return _due().exists()
-
-
 def check_due() -> None:
     """Check all backups of each cluster that has a due one. A region whose store fails is skipped in this pass."""
     failed: set[str] = set()
-    for _ in range(CLUSTERS_PER_PASS):
-        due = _due().exclude(cluster__region__in=failed).select_related("cluster__region").order_by("check_due_at")
-        if stale_database.is_stale() or (backup := due.first()) is None:
-            return
-        try:
+
+    def query_next() -> QuerySet[Backup]:
+        due = query_due().exclude(cluster__region__in=failed)
+        return due.select_related("cluster__region").order_by("check_due_at")
+
+    for backup in claim_each(query_next, "check_due_at", RECHECK_INTERVAL, limit=CLUSTERS_PER_PASS):
+        with isolating(backup.cluster) as outcome:
             _check_cluster(backup.cluster)
-        except (Temporary, Permanent) as error:
-            # A store's outage says nothing about the backups in it.
-            logger.warning("checking backups failed for cluster %s: %s", backup.cluster_id, error.message)
+        # A store's outage says nothing about the backups in it.
+        if isinstance(outcome.error, Temporary | Permanent):
             failed.add(backup.cluster.region_id)
 
 
@@ -96,5 +90,6 @@ def _completed() -> QuerySet[Backup]:
     return Backup.objects.filter(IS_MANAGED, state=BackupState.COMPLETED)
 
 
-def _due() -> QuerySet[Backup]:
+def query_due() -> QuerySet[Backup]:
+    """Return the backups that are due for a check."""
     return _completed().filter(check_due_at__lte=Now())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterator
 from dataclasses import asdict, replace
 from datetime import timedelta
@@ -26,9 +25,8 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Backup, Cluster, ClusterKeys
 from tenants.db_time import database_now
+from tenants.periodic import isolating
 from tenants.tokens.fingerprints import fingerprint_of, list_master_fingerprints
-
-logger = logging.getLogger(__name__)
 
 # This also limits the reconciliations that a rotation causes.
 CLUSTERS_PER_PASS = 25
@@ -68,14 +66,13 @@ def check_due() -> None:
     """Check the clusters that are due. A region that fails is skipped for the rest of this pass."""
     ClusterKeys.objects.exclude(cluster__in=select_with_data()).delete()
     failed: set[str] = set()
-    for row in _select_due()[:CLUSTERS_PER_PASS]:
+    for row in query_due()[:CLUSTERS_PER_PASS]:
         record = _begin_check(row)
         if row.region_id in failed:
             continue
-        try:
+        with isolating(row) as outcome:
             _KeyCheck(row, record).run()
-        except (Temporary, Permanent) as error:
-            logger.warning("checking the keys failed: %s", error.message, extra={"cluster_id": row.pk})
+        if isinstance(outcome.error, Temporary | Permanent):
             failed.add(row.region_id)
             # Later than the skipped clusters, so that a fault of its own does not keep them from being checked.
             ClusterKeys.objects.filter(pk=row.pk).update(due_at=Now() + 2 * RECHECK_INTERVAL)
@@ -95,7 +92,8 @@ def _completed_backups() -> QuerySet[Backup]:
     return Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.COMPLETED)
 
 
-def _select_due() -> QuerySet[Cluster]:
+def query_due() -> QuerySet[Cluster]:
+    """Return the clusters whose keys are due for a check, beginning with those that have waited longest."""
     count = _completed_backups().values(count=Func("pk", function="COUNT", output_field=IntegerField()))
     has_new_backup = Exists(_completed_backups().filter(finished_at__gt=OuterRef("needed_keys__checked_at")))
     has_fewer_backups = Q(needed_keys__backup_count__gt=Subquery(count))

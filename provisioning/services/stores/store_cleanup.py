@@ -33,6 +33,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
 from provisioning.services import deletion_reports, orphans, stale_database, store_folders, store_usage
 from tenants.db_time import database_now
+from tenants.periodic import claim
 
 CLAIM_TTL = timedelta(minutes=10)
 INTERVAL = timedelta(hours=1)
@@ -80,28 +81,19 @@ class CleanupResult:
     newest_point_at: datetime | None = None
 
 
-def _due(excluded_regions: Collection[str]) -> QuerySet[Cluster]:
+def query_due() -> QuerySet[Cluster]:
     """Return the due clusters. A paused cluster's row may be older than its archive, so it waits."""
-    rows = Cluster.objects.filter(cleanup_due_at__lte=Now(), pause_reason="").exclude(region__in=excluded_regions)
+    rows = Cluster.objects.filter(
+        cleanup_due_at__lte=Now(), pause_reason="", region__unreachable_since=None, region__maintenance_since=None
+    )
     # Segments arrive before what refers to them.
-    return rows.exclude(moves__needs_copy=True)
+    return rows.exclude(moves__needs_copy=True).exclude(store_folders.is_changing_store())
 
 
-def has_due() -> bool:
-    """Return whether any cleanup is due. One query."""
-    return _due(()).exists()
-
-
-@transaction.atomic
 def claim_due(*, excluded_regions: Collection[str] = ()) -> Cluster | None:
     """Claim the cluster whose cleanup is most overdue, for `CLAIM_TTL`. Safe to call from several clock processes."""
-    rows = _due(excluded_regions).exclude(store_folders.is_changing_store())
-    rows = rows.select_for_update(of=("self",), no_key=True, skip_locked=True)
-    row = rows.select_related("region").order_by("cleanup_due_at").first()
-    if row is not None:
-        row.cleanup_due_at = database_now() + CLAIM_TTL
-        row.save(update_fields=["cleanup_due_at"])
-    return row
+    rows = query_due().exclude(region__in=excluded_regions).select_related("region").order_by("cleanup_due_at")
+    return next(iter(claim(rows, "cleanup_due_at", CLAIM_TTL)), None)
 
 
 def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:

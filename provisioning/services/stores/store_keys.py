@@ -30,8 +30,8 @@ def releases_with_key_file() -> list[str]:
     return [it for it in Release.objects.values_list("pk", flat=True) if supports(it, Feature.STORE_KEY_FILE)]
 
 
-def _due() -> QuerySet[StoredFolder]:
-    """Paused clusters and regions in maintenance count too, because their engines go on archiving."""
+def query_due() -> QuerySet[StoredFolder]:
+    """Return the folders whose key is due. The engines of paused clusters and regions go on archiving too."""
     return store_folders.unclaimed().filter(
         role=FolderRole.HOME,
         poll_at__lte=Now(),
@@ -40,11 +40,6 @@ def _due() -> QuerySet[StoredFolder]:
         cluster__lifecycle=Lifecycle.RUNNING,
         cluster__release__in=releases_with_key_file(),
     )
-
-
-def has_due() -> bool:
-    """Return whether a key must be checked."""
-    return _due().exists()
 
 
 def request_renewal(region_slug: str) -> None:
@@ -67,8 +62,8 @@ def select_changing() -> QuerySet[StoredFolder]:
 
 def renew_due() -> None:
     """Renew the keys that are due."""
-    due = _due().filter(poll_at__lte=database_now()).order_by("poll_at")
-    while folders := store_folders.claim(due, BATCH, CLAIM_TTL):
+    due = query_due().filter(poll_at__lte=database_now()).order_by("poll_at")
+    while folders := store_folders.claim_folders(due, BATCH, CLAIM_TTL):
         now, deadline = database_now(), time.monotonic() + BATCH_SECONDS
         for folder in (it for it in folders if time.monotonic() < deadline):
             row, folder.poll_at = folder.cluster, now + RETRY_AFTER

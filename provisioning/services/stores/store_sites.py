@@ -39,9 +39,9 @@ def _due(*slugs: str) -> QuerySet[StoredFolder]:
     return store_folders.unclaimed().filter(role=FolderRole.SECOND_SITE, region_slug__in=slugs, poll_at__lte=Now())
 
 
-def has_due() -> bool:
+def may_lack_copies() -> bool:
     """Return whether a second site may lack something. No query without second sites."""
-    return _due(*settings.SECOND_SITES).exists()
+    return bool(settings.SECOND_SITES) and _due(*settings.SECOND_SITES).exists()
 
 
 def update_due() -> None:
@@ -57,7 +57,7 @@ def _update_batch(slug: str) -> int:
     if (previous := executor.previous_store_of(slug)) and previous.location == site.location:
         # Their engines still write there, perhaps later erasures.
         due = due.exclude(cluster__in=Cluster.objects.filter(store_folders.is_changing_store()))
-    if not (folders := store_folders.claim(due.order_by("poll_at"), BATCH, CLAIM_TTL)):
+    if not (folders := store_folders.claim_folders(due.order_by("poll_at"), BATCH, CLAIM_TTL)):
         return 0
     source, target, now = StoreClient(store), StoreClient(site), database_now()
     backups = Backup.objects.filter(cluster__in=[it.cluster_id for it in folders], state=BackupState.COMPLETED)

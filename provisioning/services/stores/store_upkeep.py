@@ -30,7 +30,7 @@ from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import is_managed
 from provisioning.models import Cluster, Region
 from provisioning.models.stores import FolderRole, StoredFolder
-from provisioning.services import orphans, stale_database, store_folders
+from provisioning.services import orphans, store_folders
 from provisioning.services.cluster.automatic_restarts import NEW_STORE, RESTART_INTERVAL, has_free_slot, request_restart
 from provisioning.services.stores import store_cleanup
 from tenants.db_time import database_now
@@ -45,14 +45,10 @@ REFUSED_RETRY_AFTER = timedelta(minutes=10)
 _IS_OPEN = Q(state__in=OPEN_STATES)
 
 
-def _due() -> QuerySet[StoredFolder]:
+def query_due() -> QuerySet[StoredFolder]:
+    """Return the folders that have such work now."""
     has_role = Q(role=FolderRole.SURPLUS) | Q(cluster__region=F("region_slug"))
     return store_folders.unclaimed().filter(has_role, due_at__lte=Now(), cluster__pause_reason="")
-
-
-def has_due() -> bool:
-    """Return whether any folder has such work. One query."""
-    return _due().exists()
 
 
 def work_due() -> None:
@@ -60,8 +56,8 @@ def work_due() -> None:
     failed: set[str] = set()
     work = {FolderRole.HOME: _fill_home, FolderRole.SECOND_SITE: _check_site, FolderRole.SURPLUS: _delete_surplus}
     for _ in range(FOLDERS_PER_PASS):
-        due = _due().exclude(location__in=failed).order_by("due_at")
-        if stale_database.is_stale() or not (claimed := store_folders.claim(due, 1, CLAIM_TTL)):
+        due = query_due().exclude(location__in=failed).order_by("due_at")
+        if not (claimed := store_folders.claim_folders(due, 1, CLAIM_TTL)):
             return
         folder = claimed[0]
         delay: timedelta | None = RETRY_AFTER

@@ -30,6 +30,7 @@ from flowplane_shared.webhooks import (
 )
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
+from tenants.periodic import claim
 from tenants.services.webhooks.messages import encode_message, read_headers
 from tenants.services.webhooks.outbox import PROBE
 
@@ -51,11 +52,6 @@ class _Attempt:
     is_refused: bool = False
     is_slow: bool = False
     retry_after_seconds: float = 0
-
-
-def has_due() -> bool:
-    """Return whether any message should be sent now. One query."""
-    return _due_webhooks().exists()
 
 
 def deliver_due() -> None:
@@ -92,7 +88,8 @@ def _pending() -> QuerySet[WebhookDelivery]:
     return WebhookDelivery.objects.filter(due_at__isnull=False).order_by(tests_first, "created_at", "pk")
 
 
-def _due_webhooks() -> QuerySet[Any]:
+def query_due() -> QuerySet[Any]:
+    """Return the webhooks whose next message should be sent now."""
     first = _pending().filter(webhook=OuterRef("pk")).values("due_at")[:1]
     rows = Webhook.objects.filter(is_paused=False, pk__in=_pending().values("webhook")).alias(due_at=Subquery(first))
     return rows.filter(_has_passed("lease_expires_at"), _has_passed("due_at"))
@@ -105,15 +102,14 @@ def _has_passed(column: str) -> Q:
 
 @transaction.atomic
 def _claim(free_slots: int, *, is_slow: bool) -> list[_Attempt]:
-    rows = _due_webhooks().filter(is_slow=is_slow).annotate(now=Now()).order_by("lease_expires_at")
-    webhooks = list(rows.select_for_update(skip_locked=True, no_key=True)[:free_slots])
+    rows = query_due().filter(is_slow=is_slow).order_by("lease_expires_at")
     attempts = []
-    for webhook in webhooks:
+    for webhook in claim(rows, "lease_expires_at", LEASE, limit=free_slots):
         if first := _pending().filter(webhook=webhook).first():
-            attempts.append(_Attempt(webhook, first, webhook.now))
-    if attempts:
-        claimed = Webhook.objects.filter(pk__in=[attempt.webhook.pk for attempt in attempts])
-        claimed.update(lease_expires_at=attempts[0].started_at + LEASE)
+            attempts.append(_Attempt(webhook, first, webhook.lease_expires_at - LEASE))
+        else:
+            # Another process has just sent the last message, and the next one must not wait for this lease.
+            Webhook.objects.filter(pk=webhook.pk).update(lease_expires_at=Now())
     return attempts
 
 

@@ -10,6 +10,7 @@ from common.errors import Conflict
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import make_draft
 from tests.billing.payments.steps import APRIL, add_card, credit, issue, pay_now, run_clock, state_of, warn
+from tests.periodic_jobs import JOBS
 
 pytestmark = pytest.mark.django_db
 
@@ -28,7 +29,7 @@ def test_a_final_invoice_is_allocated_once_and_nobody_is_in_arrears(alice):
         "CC-4711",
     )
     assert (state_of(invoice), state_of(draft)) == (("Allocated", 0), ("Draft", 0))
-    assert not collection.has_due_payers()
+    assert not JOBS["payments"].is_due()
 
 
 def test_credit_notes_reverse_the_allocation(alice):

@@ -9,7 +9,7 @@ from billing.models import Payer, Payment
 from billing.providers import load_provider, stripe_amounts
 from billing.services.collecting import cards, payments
 from common.errors import Conflict
-from provisioning.management.commands import clock
+from provisioning.clock.runs import Ending
 from provisioning.services import stale_database
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent
@@ -29,6 +29,7 @@ from tests.billing.payments.steps import (
     state_of,
 )
 from tests.billing.rows import make_price_book
+from tests.periodic_jobs import JOBS, run_jobs, try_job
 
 pytestmark = pytest.mark.django_db
 
@@ -194,11 +195,12 @@ def test_a_stale_database_charges_and_warns_nobody(stripe, alice):
     issue(alice)
     add_card(stripe, alice)
     stale_database.mark_stale()
-    clock.review_receivables()
-    assert (clock.are_payments_due(), render_mails("invoice_overdue")) == (False, [])
+    run_jobs("receivables", "overdue_invoices")
+    assert try_job("payments") is Ending.STOPPED
+    assert render_mails("invoice_overdue") == []
     stale_database.acknowledge(actor=SYSTEM)
-    clock.review_receivables()
-    assert (clock.are_payments_due(), len(render_mails("invoice_overdue"))) == (True, 1)
+    run_jobs("receivables", "overdue_invoices")
+    assert (JOBS["payments"].is_due(), len(render_mails("invoice_overdue"))) == (True, 1)
 
 
 def test_the_guard_stops_the_library_at_any_other_address(stripe, settings):

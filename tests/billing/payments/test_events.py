@@ -9,6 +9,7 @@ from billing.models import Payer, Payment, ProviderEvent
 from billing.services.collecting import collection
 from tenants.db_time import database_now
 from tests.billing.payments.steps import DAY, DECLINES, add_card, issue, run_clock, send, sign, state_of
+from tests.periodic_jobs import JOBS
 
 pytestmark = pytest.mark.django_db
 
@@ -40,7 +41,7 @@ def test_real_events_in_reverse_order_and_repeated_change_nothing(stripe, alice)
     news = []
     for kind in ("payment_intent.succeeded", "payment_intent.payment_failed") * 2:
         assert send(*events[kind]).status_code == 204
-        news.append(collection.has_due_payers())
+        news.append(JOBS["payments"].is_due())
         run_clock()
 
     assert news == [True, True, False, False]
@@ -60,7 +61,7 @@ def test_an_event_reaches_only_its_own_organization_and_its_content_is_not_belie
 def test_an_event_about_something_else_is_accepted_and_not_stored(payer, customer_id):
     assert send(build_event(customer_id)).status_code == 204
     assert not ProviderEvent.objects.exists()
-    assert not collection.has_due_payers()
+    assert not JOBS["payments"].is_due()
 
 
 def test_bad_requests_are_refused_and_have_no_effect(payer):
@@ -84,7 +85,7 @@ def test_bad_requests_are_refused_and_have_no_effect(payer):
     assert {name: send(*request).status_code for name, request in refused.items()} == dict.fromkeys(refused, 400)
     assert send(body + " " * 2_000_000, None).status_code == 413
     assert not ProviderEvent.objects.exists()
-    assert not collection.has_due_payers()
+    assert not JOBS["payments"].is_due()
 
 
 def test_an_installation_without_stripe_refuses_events():

@@ -22,6 +22,7 @@ from tenants.services import groups
 from tests.conftest import WebClient
 from tests.console.pages import page, text_of
 from tests.factories import make_membership, make_person, unique
+from tests.periodic_jobs import JOBS
 from tests.provisioning.rows import make_healthy
 from tests.task_forms import write_model
 from tests.views import view_engine
@@ -233,7 +234,7 @@ def test_a_subscriber_hears_of_new_work_at_most_once_an_hour(
     def check(hours_later=0):
         TaskSubscription.objects.update(check_at=Now(), mailed_at=F("mailed_at") - timedelta(hours=hours_later))
         task_mails.check_due()
-        assert not task_mails.has_due()
+        assert not JOBS["task_mails"].is_due()
         mailoutbox.clear()
         for row in OutgoingMail.objects.exclude(due_at=None):
             mail.deliver(row.pk)

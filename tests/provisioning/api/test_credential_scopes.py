@@ -23,10 +23,11 @@ from tenants import tokens
 from tenants.cluster_scopes import CLUSTER_SCOPES, WORKER_SCOPES
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
 from tenants.roles import Role
-from tenants.services.revocations import has_expired, list_revocations, revoke_expired
+from tenants.services.revocations import list_revocations, revoke_expired
 from tenants.tokens.issuing import issue_for
 from tests.automation import RULE
 from tests.factories import make_person
+from tests.periodic_jobs import JOBS
 from tests.provisioning.api.conftest import CLUSTERS
 
 pytestmark = pytest.mark.django_db
@@ -139,7 +140,11 @@ def test_tokens_are_revoked_once_when_a_shortened_expiry_comes(owner, cluster):
     assert list_revocations(cluster.pk) == []
     Credential.objects.filter(pk=worker["id"]).update(expires_at=Now())
     revoke_expired()
-    assert (has_expired(), engine_access.has_due(), owner.change(worker, expires_at=None)) == (False, True, 200)
+    assert (
+        JOBS["expired_credentials"].is_due(),
+        JOBS["revocation_delivery"].is_due(),
+        owner.change(worker, expires_at=None),
+    ) == (False, True, 200)
     assert list_revocations(cluster.pk) == [(worker["client_id"], claims_of(worker)["rev"])]
 
 
@@ -173,7 +178,7 @@ def test_the_engine_demands_of_a_credential_what_flowplane_demands_of_a_member()
 def test_a_revocation_is_sent_until_the_node_has_it_and_again_to_a_new_node(owner, cluster, region, node):
     worker = owner.create(scopes=["jobs:work"])
     owner.change(worker, scopes=WORKER_SCOPES)
-    assert not engine_access.has_due()
+    assert not JOBS["revocation_delivery"].is_due()
     owner.change(worker, scopes=["jobs:work"])
     number = claims_of(worker)["rev"]
     assert list_revocations(cluster.pk) == [(worker["client_id"], number)]

@@ -22,6 +22,7 @@ from provisioning.services.operator import lost_regions
 from tenants.db_time import database_now
 from tenants.models import Departure
 from tests.engine_releases import OLDER_RELEASE
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import FakeBucket
 from tests.provisioning.helpers import act_on_region, create_backup, create_healthy, reconcile_now, reloaded
@@ -142,16 +143,16 @@ def test_the_preview_names_the_time_what_may_repeat_and_who_is_left(alice, clust
 
 def test_an_engine_is_not_fenced_if_nothing_can_replace_it(cluster, region):
     assert run_until(declare(region)).state == "failed"
-    assert (region.store.objects, reloaded(cluster).placement, lost_regions.has_due()) == ({}, 0, False)
+    assert (region.store.objects, reloaded(cluster).placement, JOBS["recoveries"].is_due()) == ({}, 0, False)
 
 
 def test_a_later_outage_needs_its_own_declaration(cluster, region, archived_at):
     cut_off(region)
     act_on_region("declare-lost", "pretend")
-    assert lost_regions.has_due()
+    assert JOBS["recoveries"].is_due()
     bring_back(region)
     cut_off(region)
-    assert not lost_regions.has_due()
+    assert not JOBS["recoveries"].is_due()
 
 
 def test_the_second_site_stands_in_for_a_lost_store(alice, cluster, region, other, archived_at, settings, monkeypatch):

@@ -4,28 +4,34 @@ from __future__ import annotations
 
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 from typing import cast
 
 import pytest
-from django.db import connection, transaction
+from django.db import connection
 from django.db.models.functions import Now
 
 from embedded.http_client import wait_for
 from provisioning import executor, services
 from provisioning.backends.base import ClusterBackend
+from provisioning.clock.records import KEPT_NAME
 from provisioning.domain.enums import OPEN_STATES, OperationKind, OperationState
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, KeptFigures, Operation
 from provisioning.reconciler import periodic
 from tests.factories import Person
+from tests.periodic_jobs import run_jobs
 from tests.provisioning import shared_region
-from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
+from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan, use_system_role
 from tests.provisioning.kills import reconcile_next
 from tests.provisioning.shared_region import FaultPlan, SharedRegion
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 
@@ -89,9 +95,8 @@ def test_a_crash_during_a_tick_loses_and_duplicates_nothing(
 
 
 def test_only_one_of_three_clocks_starts_a_due_backup(
-    committed: Person, shared: SharedRegion, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+    committed: Person, shared: SharedRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All three block on the same row: each has found it due, and none has claimed it."""
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
     cluster = services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name)).cluster
     while Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES).exists():
@@ -99,25 +104,33 @@ def test_only_one_of_three_clocks_starts_a_due_backup(
     services.update_cluster(actor=committed.actor, cluster_id=cluster.pk, backup_every_hours=24)
     row = Cluster.objects.filter(pk=cluster.pk)
     row.update(backup_due_at=Now() - timedelta(hours=1), due_at=None)
-    with transaction.atomic():
-        row.select_for_update(of=("self",)).get()
-        clocks = request.getfixturevalue("clocks")
-        wait_for(
-            lambda: count_blocked_sessions() == len(clocks) or None,
-            seconds=TIMEOUT_SECONDS,
-            what="All clocks at the row",
-        )
-    for clock in clocks:
-        clock.terminate()
-    # A clock process finishes its current task before it exits.
-    assert [clock.wait(timeout=TIMEOUT_SECONDS) for clock in clocks] == [0, 0, 0]
+    all_have_found_it_due = threading.Barrier(3, timeout=TIMEOUT_SECONDS)
+
+    def wait_before_claim(execute, sql, *arguments):
+        if "SKIP LOCKED" in sql:
+            all_have_found_it_due.wait()
+        return execute(sql, *arguments)
+
+    def run_as_clock(_number):
+        use_system_role()
+        with closing(connection), connection.execute_wrapper(wait_before_claim):
+            run_jobs("scheduled_backups")
+
+    with ThreadPoolExecutor(3) as threads:
+        list(threads.map(run_as_clock, range(3)))
+
+    assert not all_have_found_it_due.broken
     assert Operation.objects.filter(cluster=cluster, kind=OperationKind.BACK_UP).count() == 1
     assert row.filter(backup_due_at__gt=Now() + timedelta(hours=23)).exists(), "the next backup is due tomorrow"
 
 
-def count_blocked_sessions() -> int:
-    """Return the number of sessions that are waiting for a lock."""
-    with connection.cursor() as cursor:
-        cursor.execute("SELECT count(DISTINCT pid) FROM pg_locks WHERE NOT granted")
-        (number,) = cursor.fetchone() or (0,)
-    return int(number)
+def test_a_clock_process_ends_cleanly_when_it_is_told_to(clocks: list[subprocess.Popen[bytes]]) -> None:
+    KeptFigures.objects.filter(name=KEPT_NAME).delete()
+    # Only one, because a process that is still starting has no handler for the signal.
+    for other in clocks[1:]:
+        shared_region.kill_process(other)
+    wait_until(KeptFigures.objects.filter(name=KEPT_NAME).exists, "The first report")
+
+    clocks[0].terminate()
+
+    assert clocks[0].wait(timeout=TIMEOUT_SECONDS) == 0

@@ -15,6 +15,7 @@ from provisioning.models import Cluster, Orphan, SelfTest
 from provisioning.reconciler.periodic import take_inventories
 from provisioning.services.self_tests import runs
 from tenants import tokens
+from tests.periodic_jobs import JOBS
 from tests.provisioning.backends.conftest import local_region
 from tests.provisioning.backends.minio_store import served_minio
 from tests.provisioning.self_tests.commands import checks_with, run_self_test
@@ -65,7 +66,7 @@ def test_the_clock_cleans_up_after_a_killed_command(committed, backup_store, mon
     take_inventories()
 
     SelfTest.objects.update(lease_expires_at=Now() - timedelta(seconds=1))
-    assert runs.has_abandoned()
+    assert JOBS["abandoned_self_tests"].is_due()
     runs.end_abandoned()
 
     assert checks_with(SelfTest.objects.get(), "not_checked") == ["restore", "wake"]

@@ -15,6 +15,7 @@ from provisioning.models import Orphan, Region, SelfTest
 from provisioning.reconciler.periodic import take_inventories
 from provisioning.services.self_tests import checks, runs, temporary_cluster
 from tests.operator_site.operators import act, sign_in, token_client
+from tests.periodic_jobs import JOBS
 from tests.provisioning.self_tests.commands import checks_with, run_self_test
 
 
@@ -52,14 +53,14 @@ def test_an_operator_requests_a_test_and_reads_its_results(region):
         assert SelfTest.objects.count() == queued
     assert "waiting for the clock process" in site.get(page).text
     assert site.get(reverse("admin:provisioning_region_delete", args=["pretend"])).status_code == 403
-    assert runs.has_queued()
+    assert JOBS["self_tests"].is_due()
     runs.run_queued()
 
     assert "The store does not answer.<br>Check FLOWPLANE_BACKUP_S3_ENDPOINT" in site.get(page).text
     shown = api.get("/api/v1/operator/regions/pretend").json()["self_test"]
     assert shown["state"] == "failed"
     assert [check["outcome"] for check in shown["checks"][-4:]] == ["failed", "not_checked", "not_applicable", "passed"]
-    assert not runs.has_queued()
+    assert not JOBS["self_tests"].is_due()
 
 
 def test_nothing_passes_after_a_failed_start(region):
@@ -128,7 +129,7 @@ def test_ctrl_c_cleans_up(region, monkeypatch):
 
 def test_a_frozen_test_cannot_continue_after_the_clock_has_ended_it(region, pretend):
     def freeze():
-        assert not runs.has_abandoned()
+        assert not JOBS["abandoned_self_tests"].is_due()
         with pytest.raises(Conflict, match="already being tested"):
             act("region_self_test", pretend)
         expire_lease()

@@ -21,6 +21,7 @@ from tenants.roles import Role
 from tests.billing.budget_rows import make_budget, make_question, make_schedule
 from tests.billing.rows import make_price_book
 from tests.factories import make_person
+from tests.periodic_jobs import JOBS, run_jobs
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
 from tests.provisioning.helpers import create_healthy, race, reconcile_now, reconcile_until_idle, reloaded
 
@@ -159,13 +160,13 @@ def test_a_confirmation_for_a_test_cluster_does_not_cover_what_it_becomes(alice,
 def test_a_stale_database_suspends_nothing(alice, cluster):
     make_budget(alice, "1 forecast suspend", amount=1, is_armed=True, now=database_now())
     Installation.objects.update_or_create(defaults={"stale_since": Now()})
-    automatic_suspensions.run_due()
+    run_jobs("budgets", "automatic_suspensions")
     assert reloaded(cluster).lifecycle == "running"
-    assert automatic_suspensions.has_due()
+    assert JOBS["budgets"].is_due()
 
     Installation.objects.update(stale_since=None)
-    automatic_suspensions.run_due()
-    assert not automatic_suspensions.has_due()
+    run_jobs("budgets", "automatic_suspensions")
+    assert not JOBS["budgets"].is_due()
 
 
 def test_several_clocks_suspend_a_cluster_once(committed, shared):

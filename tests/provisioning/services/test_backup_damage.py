@@ -14,6 +14,7 @@ from provisioning.models import Backup
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.stores import backup_damage
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_now, reconcile_until_idle
@@ -68,7 +69,7 @@ def test_a_missing_object_marks_the_backups_that_need_it_until_it_is_back(alice,
     region.store.write(manifest_key(backups[0]), b"{")
     assert check_store() == backups[:1]
     assert surplus_backups(cluster, kept=2) == {backups[0].pk}
-    assert not backup_damage.has_due()
+    assert not JOBS["backup_checks"].is_due()
 
 
 @pytest.mark.parametrize(("exit_status", "is_marked"), [(10, False), (11, True)], ids=["outage", "damage"])

@@ -18,6 +18,7 @@ from provisioning.services import orphans, stale_database
 from provisioning.workflows.erasures import add_backups
 from tenants.db_time import database_now
 from tenants.models import AuditEvent, Departure, Organization
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import manifest_of
 from tests.provisioning.helpers import OPERATOR, create_healthy, reloaded
@@ -68,7 +69,7 @@ def test_a_found_backup_can_be_deleted_from_the_store(alice, cluster, region):
     clean_up(cluster)
 
     services.delete_backup(actor=alice.actor, backup_id=Backup.objects.get(cluster=cluster).pk)
-    periodic.clean_up_regions()
+    run_jobs("removals")
     clean_up(cluster)
 
     assert Backup.objects.get(cluster=cluster).state == BackupState.REMOVED

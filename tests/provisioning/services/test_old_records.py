@@ -16,6 +16,7 @@ from provisioning.services.old_records import delete_old_records
 from tenants.models import AuditEvent, Credential
 from tenants.services.retention import delete_old_events
 from tests.factories import make_audience, make_credential
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.rows import make_backup, make_fleet_upgrade, make_healthy
 
 pytestmark = pytest.mark.django_db
@@ -109,7 +110,8 @@ def test_a_period_deletes_what_nothing_needs(history, periods):
 
 def test_a_stale_database_keeps_its_history(history, periods):
     stale_database.mark_stale()
-    assert delete_old_records() == 0
+    run_jobs("old_records")
+    assert existing(history[0]) == history[0]
 
 
 def test_the_database_keeps_recent_audit_events():

@@ -23,6 +23,7 @@ from tenants import services as tenancy
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_credential, make_person
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import OPERATOR, latest_operation, make_due, reconcile_now, reconcile_until_idle
@@ -64,11 +65,11 @@ def test_forced_deletion_in_an_unreachable_region_is_cleaned_up_later(
     assert (operation.state, operation.error_code) == (OperationState.SUCCEEDED, "forced")
     assert healthy.pk in region.clusters, "forcing must not touch the region"
     region.faults["delete"] = [RegionUnreachable("The region is unreachable.")]
-    periodic.clean_up_regions()
+    run_jobs("removals")
     entry = Orphan.objects.get(cluster_id=healthy.pk)
     assert (entry.state, entry.attempts, entry.error_message) == ("removing", 1, "The region is unreachable.")
     Orphan.objects.update(due_at=Now())
-    periodic.clean_up_regions()
+    run_jobs("removals")
     entry.refresh_from_db()
     assert (entry.state, entry.due_at) == ("gone", None)
     assert healthy.pk not in region.clusters
@@ -107,9 +108,9 @@ def test_a_backup_is_removed_from_its_store(alice: Person, healthy: Cluster, reg
     backup = Backup.objects.get(cluster=healthy)
     services.delete_backup(actor=alice.actor, backup_id=backup.pk)
     region.faults["delete_backup"] = [RegionUnreachable("The store is unreachable.")]
-    periodic.clean_up_regions()
+    run_jobs("removals")
     Orphan.objects.update(due_at=Now())
-    periodic.clean_up_regions()
+    run_jobs("removals")
     backup.refresh_from_db()
     assert backup.state == BackupState.REMOVED
     assert [(ref.cluster_id, ref.number) for ref in region.dropped] == [(healthy.pk, backup.number)]
@@ -151,7 +152,7 @@ def test_orphan_is_removed_on_operator_request(region: FakeRegion, region_row: R
     orphans.remove(actor=OPERATOR, orphan_id=entry.pk)
     with pytest.raises(Conflict):
         orphans.remove(actor=OPERATOR, orphan_id=entry.pk)
-    periodic.clean_up_regions()
+    run_jobs("removals")
     entry.refresh_from_db()
     assert entry.state == OrphanState.GONE
     assert region.fencing_tokens[orphan.cluster_id] == periodic.FINAL_FENCING_TOKEN
@@ -487,14 +488,14 @@ def test_stale_database_deletes_nothing(alice: Person, healthy: Cluster, region:
     Cluster.objects.filter(pk=healthy.pk).update(delete_after=Now())
     for _ in range(4):
         reconcile_now(healthy)
-        periodic.clean_up_regions()
+        run_jobs("removals")
     assert region.calls == []
     assert healthy.pk in region.clusters
     assert fresh(healthy).pause_reason == PauseReason.STALE_DATABASE
     stale_database.acknowledge(actor=OPERATOR)
     stale_database.unpause_cluster(actor=OPERATOR, cluster=fresh(healthy))
     reconcile_until_idle(healthy)
-    periodic.clean_up_regions()
+    run_jobs("removals")
     assert healthy.pk not in region.clusters
     assert region.dropped != []
 

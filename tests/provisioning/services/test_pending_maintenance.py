@@ -8,7 +8,7 @@ from django.db.models.functions import Now
 from billing.pricing.hours import parse_window
 from common.errors import Conflict
 from provisioning import services
-from provisioning.models import Cluster, Installation, PendingMaintenance, Region
+from provisioning.models import Cluster, PendingMaintenance, Region
 from provisioning.policy.maintenance import GRACE, MaintenanceKind
 from provisioning.services.maintenance import kinds, pending, requests
 from provisioning.services.maintenance.periodic import run_maintenance
@@ -71,17 +71,16 @@ def test_neither_postponing_nor_another_window_passes_the_deadline(alice, cluste
     assert [state_at(now) for now in (WINDOW, WINDOW + WEEK, MONDAY + GRACE)] == ["waiting", "waiting", "started"]
 
 
-def test_an_upgrade_waits_for_the_cluster_its_region_and_the_database(alice, cluster):
+def test_an_upgrade_waits_for_the_cluster_and_its_region(alice, cluster):
     schedule()
     for change in (services.suspend_cluster, services.resume_cluster, services.back_up_cluster):
         change(actor=alice.actor, cluster_id=cluster.pk)
         assert state_at(WINDOW) == "waiting"
         reconcile_until_idle(cluster)
-    Installation.objects.get_or_create()
-    for model, field in ((Region, "unreachable_since"), (Region, "maintenance_since"), (Installation, "stale_since")):
-        assert model.objects.update(**{field: Now()})
+    for field in ("unreachable_since", "maintenance_since"):
+        assert Region.objects.update(**{field: Now()})
         assert state_at(WINDOW) == "waiting"
-        model.objects.update(**{field: None})
+        Region.objects.update(**{field: None})
     assert state_at(WINDOW) == "started"
 
 

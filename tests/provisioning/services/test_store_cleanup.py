@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -20,14 +19,15 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.stores.store import StoreClient
 from provisioning.domain.enums import BackupState, OperationKind, OrphanState, PauseReason
 from provisioning.domain.placement import format_minute
-from provisioning.management.commands.clock import BackgroundTask
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Installation, Operation, Orphan, Region
 from provisioning.reconciler import periodic
 from provisioning.services import orphans
 from provisioning.services.cluster.undo import soft_delete_cluster
 from provisioning.services.stores import store_cleanup
+from tenants.db_time import database_now
 from tenants.models import Organization
 from tests.factories import Person
+from tests.periodic_jobs import JOBS, run_jobs
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key, write_point
 from tests.provisioning.fake_region import FakeRegion
@@ -203,9 +203,9 @@ def test_the_cleanup_waits_while_the_database_or_region_is_in_doubt(
         Cluster.objects.filter(pk=cluster.pk).update(pause_reason=PauseReason.STALE_DATABASE)
     else:
         Region.objects.filter(pk="pretend").update(**{f"{reason}_since": Now()})
-    periodic.clean_up_store()
+    run_jobs("store_cleanup")
     assert region.store.requests == 0
-    assert store_cleanup.has_due() == (reason != "paused")
+    assert reloaded(cluster).cleanup_due_at <= database_now()
 
 
 def test_a_manifest_of_a_failed_request_goes_after_an_hour_and_other_unknown_backups_stay(
@@ -238,7 +238,7 @@ def test_a_pass_is_bounded_and_clusters_with_nothing_to_expire_cost_nothing(
 ) -> None:
     rows = make_clusters(acorn, 50)
     with CaptureQueriesContext(connection) as queries:
-        assert not store_cleanup.has_due()
+        assert not JOBS["store_cleanup"].is_due()
     assert len(queries) == 1
     monkeypatch.setattr(periodic, "CLEANUPS_PER_PASS", 3)
     Cluster.objects.filter(pk__in=[row.pk for row in rows[:5]]).update(cleanup_due_at=Now())
@@ -252,22 +252,7 @@ def test_a_request_during_a_cleanup_is_not_lost(cluster: Cluster, region: FakeRe
     assert row is not None
     orphans.request_cleanup(cluster.pk)
     store_cleanup.record_failure(row, "The store refuses.", is_temporary=False)
-    assert store_cleanup.has_due()
-
-
-def test_the_clock_process_neither_waits_for_a_cleanup_nor_starts_a_second() -> None:
-    runs, may_end = threading.Semaphore(0), threading.Event()
-
-    def hang() -> None:
-        runs.release()
-        may_end.wait(60)
-
-    task = BackgroundTask(hang, is_due=lambda: True)
-    task()
-    assert runs.acquire(timeout=60)
-    task()
-    assert not runs.acquire(timeout=0.05)
-    may_end.set()
+    assert JOBS["store_cleanup"].is_due()
 
 
 # --- deletion reports -------------------------------------------------------------------------------------------------

@@ -33,7 +33,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     name_in,
 )
 from provisioning.backends.kubernetes.objects.names import namespace_of
-from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS
+from provisioning.clock.jobs import PERIODIC_JOBS
 from provisioning.reconciler.delays import MAX_BACKOFF_SECONDS
 from provisioning.services.stale_database import LONGEST_TRANSACTION
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces, run_when_idle
@@ -120,7 +120,7 @@ class IdleSample:
 def _idle(context: BenchContext) -> IdleSample:
     product, seconds = context.product, context.options.minutes * 60
     # The region record keeps being rewritten until the last change is this old.
-    rewrite_seconds = LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS
+    rewrite_seconds = (LONGEST_TRANSACTION + PERIODIC_JOBS[0].interval).total_seconds() + 1
     # Each cluster is also checked once more after its creation, which is no cost of being idle.
     time.sleep(sized(MAX_BACKOFF_SECONDS + rewrite_seconds, tiny=0))
     offset, before = context.audit.offset(), product.costs()

@@ -21,6 +21,7 @@ from provisioning.policy.waves import REHEARSAL, REST, EngineSigns, FleetState, 
 from provisioning.services.drills import REHEARSAL_FAILED, REHEARSAL_VOID
 from provisioning.services.maintenance.due import IS_IDLE
 from provisioning.services.maintenance.kinds import IS_ARCHIVE_FAILING, is_serving
+from tenants.periodic import skip_locked
 
 # An idle cluster of a large region may go unobserved for hours, so those under observation are enqueued.
 OBSERVE_EVERY = timedelta(minutes=5)
@@ -204,5 +205,5 @@ def _enqueue(rows: Sequence[_Row], now: datetime) -> None:
     old = sorted((row for row in rows if row.observed_at < now - OBSERVE_EVERY), key=lambda row: row.observed_at)
     batch = max(OBSERVATION_BATCH, ceil(len(rows) / PASSES_PER_ROTATION))
     keys = list(dict.fromkeys(row.cluster_id for row in (*ended, *old)))[:batch]
-    idle = Cluster.objects.filter(pk__in=keys, due_at__gt=Now()).select_for_update(no_key=True, skip_locked=True)
+    idle = skip_locked(Cluster.objects.filter(pk__in=keys, due_at__gt=Now()))
     Cluster.objects.filter(pk__in=idle).update(due_at=Now())

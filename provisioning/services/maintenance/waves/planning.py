@@ -21,7 +21,6 @@ from provisioning.domain.releases import version_order
 from provisioning.models import Backup, Cluster, FleetUpgrade, MaintenanceWindow, Release, WaveMember
 from provisioning.policy import waves
 from provisioning.policy.maintenance import GRACE, MAX_PER_REGION, NOTICE, REMINDER
-from provisioning.services import stale_database
 from provisioning.services.maintenance.due import lock_starts
 from provisioning.services.maintenance.kinds import is_serving
 from provisioning.services.validating.region_choice import closure_of
@@ -73,8 +72,6 @@ def start_upgrade(*, actor: Actor, release: str, reason: str, is_dry_run: bool =
 
 def start_for_end_of_support() -> None:
     """Take clusters whose release's support ends soon to their channel's default. Each cluster is taken once."""
-    if stale_database.is_stale():
-        return
     ending = Cluster.objects.counted().filter(release__supported_until__lte=database_now() + SUPPORT_LEAD)
     paths = ending.values_list("release__supported_until", "release", "channel__default_release").distinct()
     for day, source, target in sorted(paths):

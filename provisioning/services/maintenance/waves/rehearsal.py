@@ -16,12 +16,14 @@ from provisioning.services.cluster.clusters import back_up_cluster
 from provisioning.services.drills import drill_backup, in_progress, record_failure
 from provisioning.services.maintenance.due import actor_in, lock_starts
 from provisioning.services.maintenance.waves.planning import usable_backups
+from tenants.periodic import isolating, skip_locked
 
 
 def start_rehearsals() -> None:
     """Request the next operation of each rehearsal that has none in progress."""
     for member_id in list(_list_due().values_list("pk", flat=True)):
-        _start(member_id)
+        with isolating(WaveMember(pk=member_id)):
+            _start(member_id)
 
 
 @transaction.atomic
@@ -29,7 +31,7 @@ def fail_crashed_copies() -> None:
     """Fail the rehearsals whose engine has exited. A creation would try again until the restore test times out."""
     rehearsals = WaveMember.objects.exclude(rehearsal=None).values("rehearsal__cluster")
     crashed = in_progress().filter(pk__in=rehearsals).exclude(exits=[])
-    for row in crashed.select_for_update(of=("self",), no_key=True, skip_locked=True):
+    for row in skip_locked(crashed):
         record_failure(row, row.exits[-1]["cause"])
 
 

@@ -6,7 +6,6 @@ organization's lock, from the rows alone.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
@@ -34,14 +33,12 @@ from provisioning.services.operator.run import ActionRun
 from provisioning.services.operator.sanctions import measures, notices, use
 from provisioning.services.operator.sanctions.measures import RULES
 from provisioning.services.operator.suspensions import is_held_by_operator, lock_with_clusters
-from provisioning.sql import is_unavailable
 from tenants import audit
 from tenants.db_time import database_now
 from tenants.models import Closure, Membership
+from tenants.periodic import claim_each, isolating
 from tenants.roles import Role
 from tenants.services.closures import undo_window
-
-logger = logging.getLogger(__name__)
 
 BATCH = 100
 # Also how long a crashed or failed step waits.
@@ -68,11 +65,6 @@ _EXPECTED_WAITS = {_SUSPENDED: _SLOW_RETRY_INTERVAL, _DISPUTED: CHECK_INTERVAL, 
 def is_needed() -> bool:
     """Return whether the rules are on or have left cases."""
     return ServiceRules.objects.exists() or SanctionCase.objects.exists()
-
-
-def has_work() -> bool:
-    """Return whether cases may begin and go on. A stale database may lack payments and holds."""
-    return is_needed() and not stale_database.is_stale()
 
 
 def review_debts() -> None:
@@ -118,36 +110,29 @@ def review_clusters() -> None:
         now = database_now()
         # First, so that a cluster whose check fails does not stay at the head of the queue.
         ClusterUse.objects.filter(cluster=row).update(checked_at=now)
-        if use.observe(row, now) and use.is_unused(row, rules, now):
-            SanctionCase.objects.get_or_create(organization_id=row.organization_id, cluster=row)
+        with isolating(row):
+            if use.observe(row, now) and use.is_unused(row, rules, now):
+                SanctionCase.objects.get_or_create(organization_id=row.organization_id, cluster=row)
+
+
+def query_due() -> QuerySet[SanctionCase]:
+    """Return the cases whose next step is due, the most overdue first."""
+    return SanctionCase.objects.filter(due_at__lte=Now()).order_by("due_at")
 
 
 def advance_due() -> None:
     """Take one step in each of a batch of due cases."""
-    for _ in range(BATCH):
-        if (case := _claim()) is None:
-            return
+    for case in claim_each(query_due, "due_at", RETRY_INTERVAL, limit=BATCH):
         with _isolating(case):
             _advance(case)
-
-
-@transaction.atomic
-def _claim() -> SanctionCase | None:
-    due = SanctionCase.objects.filter(due_at__lte=Now()).order_by("due_at")
-    if case := due.select_for_update(skip_locked=True).first():
-        SanctionCase.objects.filter(pk=case.pk).update(due_at=Now() + RETRY_INTERVAL)
-    return case
 
 
 @contextmanager
 def _isolating(case: SanctionCase) -> Iterator[None]:
     """Show a failure on its case, so that it stops no other."""
-    try:
+    with isolating(case) as outcome:
         yield
-    except Exception as error:  # error boundary
-        if is_unavailable(error):
-            raise
-        logger.exception("a step of case %s failed", case.pk)
+    if error := outcome.error:
         reason = error.message if isinstance(error, ControlPlaneError) else "A step has failed. See the clock’s log."
         SanctionCase.objects.filter(pk=case.pk).update(waits_for=reason, waiting_since=Coalesce("waiting_since", Now()))
 

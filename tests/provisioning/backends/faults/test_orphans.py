@@ -20,6 +20,7 @@ from provisioning.services import orphans, stale_database
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import Audience, AuditEvent, Organization
 from tests.kubernetes import eventually
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS
 from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, reconciliations
 from tests.provisioning.backends.faults.proxy import ProxiedRequest
@@ -139,7 +140,7 @@ def test_orphan_is_deleted_only_at_an_operators_request(region: ProxiedRegion, c
     lose_row(cluster)
 
     entry = find_orphan(cluster)
-    periodic.clean_up_regions()
+    run_jobs("removals")
     shown = {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 in fp-{cluster.pk}."}
     assert shown <= set(entry.found)
     assert writes(region, start, f"fp-{cluster.pk}") == []
@@ -149,7 +150,7 @@ def test_orphan_is_deleted_only_at_an_operators_request(region: ProxiedRegion, c
 
     def is_gone() -> bool:
         Orphan.objects.filter(pk=entry.pk, ended_at=None).update(due_at=Now())
-        periodic.clean_up_regions()
+        run_jobs("removals")
         entry.refresh_from_db()
         return entry.state == OrphanState.GONE
 
@@ -275,7 +276,7 @@ def test_stale_database_deletes_nothing_and_pauses_clusters_that_differ(
     assert eventually(detect_stale_database, seconds=60)
     for _ in range(3):
         error_codes = [reconcile_next(cluster.pk).error_code for cluster in (same, stopped, spared)]
-        periodic.clean_up_regions()
+        run_jobs("removals")
         periodic.take_inventories()
 
     assert error_codes == ["", "held_back", "held_back"]

@@ -10,6 +10,7 @@ from provisioning.monitoring import readings
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.releases import release_checks
 from tests.engine_releases import LATER_RELEASE, patch_release
+from tests.periodic_jobs import JOBS
 from tests.provisioning.backends.faults.customers import SLUG, Customers
 from tests.provisioning.backends.faults.region import DirectRegion
 from tests.provisioning.backends.kubernetes_harness import real_region
@@ -39,7 +40,7 @@ def test_only_a_release_with_an_image_is_verified(customers, kubernetes):
     wait_for(is_decided, seconds=200, what="The images' check")
     missing.delete()
     release_checks.verify_due()
-    assert not release_checks.has_due()
+    assert not JOBS["release_checks"].is_due()
     wait_for(lambda: CHECKS not in kubernetes.kubectl("get", "namespaces") or None, seconds=200, what="The cleanup")
 
 
