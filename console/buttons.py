@@ -12,36 +12,47 @@ from django.urls import reverse
 from common.errors import ControlPlaneError
 from provisioning import policy, selectors
 from provisioning.domain.enums import OperationKind
-from provisioning.policy import BackupUse, Change, Control
+from provisioning.policy import BackupUse, Change, Control, OtherChange
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor
 
 _PRIMARY, _DANGER = "main", "danger"
 
 # Change -> element id, label, URL name and style, in the order of the page.
-_CLUSTER_BUTTONS = {
-    Change.START_NEW_ENGINE: ("act-new-engine", "Start on the new engine", "cluster_start-on-new-engine", _PRIMARY),
-    Change.RECOVER: ("act-recover", "Recover", "cluster_recover", _PRIMARY),
-    Change.RESUME: ("act-resume", "Resume", "cluster_resume", _PRIMARY),
-    Change.UNDO_DELETION: ("act-restore", "Undo deletion", "cluster_restore", _PRIMARY),
-    Change.UPGRADE: ("act-upgrade", "Upgrade", "cluster_upgrade", _PRIMARY),
-    Change.DOWNGRADE: ("act-downgrade", "Downgrade", "cluster_downgrade", ""),
-    Change.RESIZE: ("act-resize", "Resize", "cluster_resize", ""),
-    Change.SUSPEND: ("act-suspend", "Suspend", "cluster_suspend", ""),
-    Change.REVOKE_ACCESS: ("act-revoke", "Revoke access", "cluster_revoke-access", ""),
-    Change.DELETE: ("act-delete", "Delete", "cluster_delete", _DANGER),
+_Table = dict[Change, tuple[str, str, str, str]]
+
+_CLUSTER_BUTTONS: _Table = {
+    OperationKind.START_NEW_ENGINE: (
+        "act-new-engine",
+        "Start on the new engine",
+        "cluster_start-on-new-engine",
+        _PRIMARY,
+    ),
+    OperationKind.RECOVER: ("act-recover", "Recover", "cluster_recover", _PRIMARY),
+    OperationKind.RESUME: ("act-resume", "Resume", "cluster_resume", _PRIMARY),
+    OperationKind.UNDO_DELETION: ("act-restore", "Undo deletion", "cluster_restore", _PRIMARY),
+    OperationKind.UPGRADE: ("act-upgrade", "Upgrade", "cluster_upgrade", _PRIMARY),
+    OperationKind.DOWNGRADE: ("act-downgrade", "Downgrade", "cluster_downgrade", ""),
+    OperationKind.RESIZE: ("act-resize", "Resize", "cluster_resize", ""),
+    OperationKind.SUSPEND: ("act-suspend", "Suspend", "cluster_suspend", ""),
+    OperationKind.REVOKE_ACCESS: ("act-revoke", "Revoke access", "cluster_revoke-access", ""),
+    OperationKind.DELETE: ("act-delete", "Delete", "cluster_delete", _DANGER),
 }
-_SIZE_BUTTONS = {
-    **{change: _CLUSTER_BUTTONS[change] for change in (Change.RESIZE, Change.UPGRADE, Change.DOWNGRADE)},
-    Change.EXPAND_DISK: ("act-expand-disk", "Expand disk", "cluster_expand-disk", ""),
-    Change.SCHEDULE: ("act-growth", "Set automatic growth", "cluster_growth", ""),
-    Change.MOVE: ("act-move", "Move to another region", "cluster_move", ""),
+_SIZE_BUTTONS: _Table = {
+    **{
+        change: _CLUSTER_BUTTONS[change]
+        for change in (OperationKind.RESIZE, OperationKind.UPGRADE, OperationKind.DOWNGRADE)
+    },
+    OperationKind.EXPAND_DISK: ("act-expand-disk", "Expand disk", "cluster_expand-disk", ""),
+    OtherChange.SCHEDULE: ("act-growth", "Set automatic growth", "cluster_growth", ""),
+    OperationKind.MOVE: ("act-move", "Move to another region", "cluster_move", ""),
 }
-_FORMER_ENGINE_BUTTONS = {
-    Change.STOP_FORMER: ("act-stop-former", "Stop the former engine", "cluster_stop-former-engine", _DANGER),
-    Change.DELETE_FORMER: ("act-delete-former", "Delete old data", "cluster_delete-former-data", _DANGER),
+_FORMER_ENGINE_BUTTONS: _Table = {
+    OperationKind.STOP_FORMER: ("act-stop-former", "Stop the former engine", "cluster_stop-former-engine", _DANGER),
+    OperationKind.DELETE_FORMER: ("act-delete-former", "Delete old data", "cluster_delete-former-data", _DANGER),
 }
-_BACK_UP_BUTTON = {Change.BACK_UP: ("back-up", "Back up now", "cluster_back_up", _PRIMARY)}
+_BACK_UP_BUTTON: _Table = {OperationKind.BACK_UP: ("back-up", "Back up now", "cluster_back_up", _PRIMARY)}
 _BACKUP_BUTTONS = {
     BackupUse.TEST: ("act-drill", "Test restore", "backup_drill", _PRIMARY),
     BackupUse.COPY: ("act-copy", "Create cluster from backup", "cluster_new", ""),
@@ -83,11 +94,11 @@ def for_size_and_release(detail: ClusterDetail, actor: Actor) -> list[Button]:
     return _with_choice(_SIZE_BUTTONS, detail, actor)
 
 
-def _with_choice(table: dict[Change, tuple[str, str, str, str]], detail: ClusterDetail, actor: Actor) -> list[Button]:
-    has_choice = {
-        Change.UPGRADE: detail.upgrades,
-        Change.DOWNGRADE: detail.downgrades,
-        Change.RESIZE: selectors.sizes_for(detail.row),
+def _with_choice(table: _Table, detail: ClusterDetail, actor: Actor) -> list[Button]:
+    has_choice: dict[Change, object] = {
+        OperationKind.UPGRADE: detail.upgrades,
+        OperationKind.DOWNGRADE: detail.downgrades,
+        OperationKind.RESIZE: selectors.sizes_for(detail.row),
     }
     table = {change: entry for change, entry in table.items() if has_choice.get(change, True)}
     return _for_changes(table, detail, actor)
@@ -106,12 +117,12 @@ def for_backups(detail: ClusterDetail, actor: Actor) -> list[Button]:
 def for_archive(detail: ClusterDetail, actor: Actor) -> list[Button]:
     """Return the button that leads to the setting of point-in-time recovery."""
     label = "Change or turn off" if detail.situation.is_archiving else "Turn on"
-    return _for_changes({Change.SET_ARCHIVE: ("act-archive", label, "cluster_archive", "")}, detail, actor)
+    return _for_changes({OperationKind.SET_ARCHIVE: ("act-archive", label, "cluster_archive", "")}, detail, actor)
 
 
 def for_point_in_time(point: PointInTime, actor: Actor) -> list[Button]:
     """Return the buttons for a time that can be restored. A deleted cluster can only be copied."""
-    cluster_id, situation, change = point.source.row.pk, point.source.situation, Change.RESTORE_BACKUP
+    cluster_id, situation, change = point.source.row.pk, point.source.situation, OperationKind.RESTORE_BACKUP
     buttons = []
     if policy.permission_for_backup(BackupUse.COPY) in actor.permissions:
         buttons.append(Button("act-copy", "Create copy as of this time", copy_url(cluster_id, point.as_of), _PRIMARY))
@@ -127,7 +138,7 @@ def copy_url(cluster_id: UUID, as_of: datetime) -> str:
     return reverse("console:cluster_new", query={"from_cluster": cluster_id, "as_of": policy.format_instant(as_of)})
 
 
-def _for_changes(table: dict[Change, tuple[str, str, str, str]], detail: ClusterDetail, actor: Actor) -> list[Button]:
+def _for_changes(table: _Table, detail: ClusterDetail, actor: Actor) -> list[Button]:
     return [
         Button(
             element,
@@ -135,7 +146,7 @@ def _for_changes(table: dict[Change, tuple[str, str, str, str]], detail: Cluster
             reverse(f"console:{page}", args=[detail.row.pk]),
             style,
             _message(policy.change_refusal(change, detail.situation)),
-            is_post=change is Change.BACK_UP,
+            is_post=change is OperationKind.BACK_UP,
         )
         for change, (element, label, page, style) in table.items()
         if may_request(detail, actor, change)
@@ -151,9 +162,9 @@ def for_backup(detail: BackupDetail, actor: Actor) -> list[Button]:
             continue
         refusal = policy.backup_refusal(use, backup)
         if use is BackupUse.RESTORE:
-            if not policy.is_change_relevant(Change.RESTORE_BACKUP, cluster):
+            if not policy.is_change_relevant(OperationKind.RESTORE_BACKUP, cluster):
                 continue
-            refusal = refusal or policy.change_refusal(Change.RESTORE_BACKUP, cluster)
+            refusal = refusal or policy.change_refusal(OperationKind.RESTORE_BACKUP, cluster)
         url = (
             reverse(f"console:{page}", query={"from_backup": detail.row.pk})
             if use is BackupUse.COPY
@@ -167,7 +178,7 @@ def for_operation(operation: OperationDetail, actor: Actor, is_on_cluster_page: 
     """Return the buttons of an operation."""
     situations = operation.situation, operation.cluster_situation
     # The cluster's own “Undo deletion” does the same, with a preview.
-    is_cancel_redundant = is_on_cluster_page and operation.kind is OperationKind.DELETE
+    is_cancel_redundant = is_on_cluster_page and declaration_of(operation.kind).deletes_cluster
     buttons = [
         Button(
             f"{control}-{operation.id}",

@@ -10,10 +10,11 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from provisioning.domain.cells import HELD_BY_MONITORS
-from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
+from provisioning.domain.enums import Condition, ConditionStatus, ConditionType, StepKind, is_true
 from provisioning.domain.health import RESIZE_WITHOUT_NODE, Health, NodeState, describe_missing
 from provisioning.domain.history_losses import ALERTED_FOR, REPORTED_FOR, HistoryState
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
+from provisioning.domain.steps import declaration_of_step
 from provisioning.planner import Action, RepairDrift
 
 # The reason of `Available` while the engine serves but cannot archive its log.
@@ -301,7 +302,7 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
 
 
 def _describe_action(action: Action, observed: ObservedCluster | None, message: str) -> str:
-    title = STEP_TITLES[action.step]
+    title = declaration_of_step(action.step).title
     if observed is None:
         return title
     if isinstance(action, RepairDrift):

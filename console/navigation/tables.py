@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from django.conf import settings
 from django.http import HttpRequest
 
+from provisioning.domain.enums import OperationKind
 from provisioning.policy import Change
 from tenants.roles import Permission
 
@@ -164,7 +165,7 @@ _MANAGE = (
     NavPage(
         "Settings",
         "cluster_settings",
-        Change.UPDATE,
+        OperationKind.UPDATE,
         also=("cluster_maintenance", "maintenance", "cluster_sleep", "cluster_suspension"),
         section="General",
         keywords="maintenance rename",

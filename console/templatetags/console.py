@@ -39,9 +39,10 @@ from console.labels import (
 )
 from console.navigation.links import page_tabs
 from console.times import format_time, format_time_input
-from provisioning.domain.enums import STEP_TITLES, StepKind, StepState
+from provisioning.domain.enums import StepKind, StepState
+from provisioning.domain.steps import declaration_of_step
 from provisioning.errors import TimeNotRestorable
-from provisioning.policy import Change
+from provisioning.policy import OtherChange
 from provisioning.selectors import ClusterDetail, OperationDetail
 from provisioning.selectors.costs import SizeOffer, SizeOffers
 from provisioning.selectors.names import load_display_names
@@ -102,8 +103,8 @@ register.inclusion_tag("console/parts/tabs.html")(page_tabs)
 
 @register.simple_tag
 def may_request(cluster: ClusterDetail, actor: Actor, change: str) -> bool:
-    """Return whether the page offers this change to the actor."""
-    return buttons.may_request(cluster, actor, Change(change))
+    """Return whether the page offers this change, which is no kind of operation, to the actor."""
+    return buttons.may_request(cluster, actor, OtherChange(change))
 
 
 @register.filter
@@ -277,7 +278,7 @@ def with_time_links(context: template.Context, error: ControlPlaneError, cluster
 @register.filter
 def step_title(step: StepKind) -> str:
     """Return a step's title."""
-    return STEP_TITLES[step]
+    return declaration_of_step(step).title
 
 
 @register.filter

@@ -67,7 +67,9 @@ class CredentialScope:
     @property
     def refusal(self) -> str:
         """Why the cluster accepts no new credential or secret now; "" if it does."""
-        refusal = policy.change_refusal(policy.Change.GRANT_ACCESS, self.cluster.situation) if self.cluster else None
+        refusal = (
+            policy.change_refusal(policy.OtherChange.GRANT_ACCESS, self.cluster.situation) if self.cluster else None
+        )
         return refusal.message if refusal else ""
 
     @property

@@ -27,8 +27,9 @@ from provisioning.admin.nodes import describe_nodes
 from provisioning.admin.operator_alerts import OperatorAlertFilter
 from provisioning.admin.release_order import release_column
 from provisioning.backends.engine.names import parse_id
-from provisioning.domain.enums import STEP_TITLES, ConditionStatus, ConditionType, PauseReason, label_of
+from provisioning.domain.enums import ConditionStatus, ConditionType, PauseReason, label_of
 from provisioning.domain.spec import DesiredCluster
+from provisioning.domain.steps import declaration_of_step
 from provisioning.errors import Unmanaged
 from provisioning.former.details import former_engine_table
 from provisioning.models import Backup, Cluster, Operation
@@ -365,8 +366,8 @@ class ClusterAdmin(OperatorAdmin):
             }
             return TemplateResponse(request, "admin/provisioning/cluster/recorded_preview.html", context)
         context |= {
-            "next_action": STEP_TITLES[action.step] if action else "",
-            "steps": [STEP_TITLES[step] for step in forecast.list_steps(inputs.desired, observed)],
+            "next_action": declaration_of_step(action.step).title if action else "",
+            "steps": [declaration_of_step(step).title for step in forecast.list_steps(inputs.desired, observed)],
             "tables": [
                 ("Desired state", _desired_rows(inputs.desired)),
                 ("Observed state", sorted(asdict(observed).items())),

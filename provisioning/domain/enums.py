@@ -263,39 +263,6 @@ class OrphanState(StrEnum):
     RESOLVED = "settled"
 
 
-STEP_TITLES: dict[StepKind, str] = {
-    StepKind.TAKE_BACKUP: "Create a backup",
-    StepKind.PREPARE_RELEASE: "Prepare the engine release",
-    StepKind.RESTORE_DATA: "Download the backup",
-    StepKind.STOP_ENGINE: "Stop the engine, keeping its data",
-    StepKind.START_ENGINE: "Start the engine",
-    StepKind.ROLLING_RESTART: "Restart nodes one at a time, while the others serve",
-    StepKind.AWAIT_HEALTHY: "Wait until all partitions are healthy",
-    StepKind.RESCALE: "Redistribute partitions across nodes",
-    StepKind.RETIRE_NODES: "Stop unused nodes and delete their data",
-    StepKind.REBALANCE: "Rebalance partition leaders",
-    StepKind.DISCARD_PREVIOUS: "Delete rollback data",
-    StepKind.UNDO_WINDOW: "Wait until the undo window closes",
-    StepKind.REMOVE: "Delete the engine and its data",
-    StepKind.FINISH_DELETION: "Finish deletion",
-    StepKind.STOP_FORMER: "Stop the former engine permanently, keeping its data",
-    StepKind.DELETE_FORMER: "Delete the former engine’s data",
-    StepKind.CHECK_TARGET: "Check the new region",
-    StepKind.FENCE: "Tell the old engine to stop, and give it time to do so",
-    StepKind.COPY_BACKUPS: "Copy the backups to the new region",
-    StepKind.START_TARGET: "Download the data in the new region",
-    StepKind.FREEZE: "Pause the engine",
-    StepKind.FINAL_BACKUP: "Back up the last changes",
-    StepKind.CATCH_UP: "Load the data in the new region",
-    StepKind.SWITCH_REGION: "Switch the address to the new region",
-    StepKind.UNFREEZE: "Serve clients again",
-    StepKind.CONTINUE: "Continue from the remaining data",
-    StepKind.DELIVER_REVOCATION: "Tell the nodes to reject earlier tokens",
-    StepKind.EXPAND_DISK: "Expand the disks while the nodes serve",
-    StepKind.RESTART_HUNG: "Restart a node that has stopped responding",
-    StepKind.REPAIR_DRIFT: "Repair changed objects",
-}
-
 # These stored values are part of the API, but people read other words for them.
 _LABELS: dict[str, str] = {
     OperationState.PENDING: "Queued",

@@ -26,11 +26,12 @@ def is_relevant(change: Change, situation: Situation) -> bool:
     """Return False for a change of the former engine that makes no sense for this cluster."""
     former = situation.former_engine
     is_idle_with_data = former is not None and former.has_data and former.is_running is False
-    return {
-        Change.START_NEW_ENGINE: not situation.is_managed and not situation.is_temporary,
-        Change.STOP_FORMER: situation.is_observe_only and (former is None or former.is_running is not False),
-        Change.DELETE_FORMER: is_idle_with_data and not _is_former_data_deleted(situation),
-    }.get(change, True)
+    relevance: dict[Change, bool] = {
+        OperationKind.START_NEW_ENGINE: not situation.is_managed and not situation.is_temporary,
+        OperationKind.STOP_FORMER: situation.is_observe_only and (former is None or former.is_running is not False),
+        OperationKind.DELETE_FORMER: is_idle_with_data and not _is_former_data_deleted(situation),
+    }
+    return relevance.get(change, True)
 
 
 def _former_engine_not_stopping(situation: Situation) -> OperationInProgress | None:
@@ -76,10 +77,10 @@ def _is_former_data_deleted(situation: Situation) -> bool:
 
 
 _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
-    Change.SUSPEND: (_former_engine_not_stopping,),
+    OperationKind.SUSPEND: (_former_engine_not_stopping,),
     # Waiting does not help a cluster that cannot archive, so that refusal comes first.
-    Change.SET_ARCHIVE: (able_to_archive, _former_engine_not_stopping),
-    Change.START_NEW_ENGINE: (_has_former_engine, _movable),
-    Change.STOP_FORMER: (_has_former_engine,),
-    Change.DELETE_FORMER: (_has_former_engine, _former_data_deletable),
+    OperationKind.SET_ARCHIVE: (able_to_archive, _former_engine_not_stopping),
+    OperationKind.START_NEW_ENGINE: (_has_former_engine, _movable),
+    OperationKind.STOP_FORMER: (_has_former_engine,),
+    OperationKind.DELETE_FORMER: (_has_former_engine, _former_data_deletable),
 }

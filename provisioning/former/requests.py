@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from uuid import UUID
 
+from provisioning.domain.enums import OperationKind
 from provisioning.former import validators
 from provisioning.models import Operation
-from provisioning.policy import Change
 from provisioning.services.changes import apply_change
 from tenants.actor import Actor
 
@@ -22,13 +22,13 @@ def start_on_new_engine(
         LimitReached: the plan has no room for it.
     """
     validator = validators.validate_new_engine_start(size)
-    return apply_change(actor, cluster_id, expected_generation, Change.START_NEW_ENGINE, validator)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.START_NEW_ENGINE, validator)
 
 
 def stop_former_engine(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Stop the former engine permanently and keep its data. Raises `NoFormerEngine` if the cluster never had one."""
     validator = validators.validate_stop
-    return apply_change(actor, cluster_id, expected_generation, Change.STOP_FORMER, validator)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.STOP_FORMER, validator)
 
 
 def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
@@ -41,4 +41,4 @@ def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: i
         OperationInProgress: an operation on the new engine must finish first.
     """
     validator = validators.validate_data_deletion
-    return apply_change(actor, cluster_id, expected_generation, Change.DELETE_FORMER, validator)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.DELETE_FORMER, validator)

@@ -12,13 +12,12 @@ from django.db.models.functions import Now
 from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
     OPEN_STATES,
-    STEP_TITLES,
     OperationKind,
     OperationState,
     StepKind,
     StepState,
-    label_of,
 )
+from provisioning.domain.steps import declaration_of_step
 from provisioning.models.choices import choices_of
 from provisioning.models.clusters import Cluster
 from provisioning.policy.kinds import SIDE_KINDS, title_of_kind
@@ -36,7 +35,7 @@ def list_operation_kinds() -> list[tuple[str, str]]:
 
 def list_step_kinds() -> list[tuple[str, str]]:
     """Return the choices of a field that holds a step. A new step needs no migration either."""
-    return [(kind.value, STEP_TITLES[kind]) for kind in StepKind]
+    return [(kind.value, declaration_of_step(kind).title) for kind in StepKind]
 
 
 class Operation(OwnedByOrganization):
@@ -110,4 +109,4 @@ class OperationStep(OwnedByOrganization):
         ]
 
     def __str__(self) -> str:
-        return STEP_TITLES.get(StepKind(self.kind)) or label_of(self.kind)
+        return declaration_of_step(self.kind).title

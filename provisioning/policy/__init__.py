@@ -33,6 +33,7 @@ from provisioning.policy.backups import (
 )
 from provisioning.policy.changes import (
     Change,
+    OtherChange,
     change_refusal,
     is_change_relevant,
     permission_for_change,
@@ -56,6 +57,7 @@ __all__ = [
     "BackupUse",
     "Change",
     "Control",
+    "OtherChange",
     "Reconciliation",
     "TimeProblem",
     "action_refusal",

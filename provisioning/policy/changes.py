@@ -24,49 +24,29 @@ from provisioning.policy.ranks import rank_refusal
 from tenants.roles import Permission
 
 
-class Change(StrEnum):
-    """What a user can request for an existing cluster.
+class OtherChange(StrEnum):
+    """The requests that have no kind of operation of their own."""
 
-    `UPDATE` covers name, stage and protection. `SET_ARCHIVE` turns point-in-time recovery on or off. Only operators
-    request `CONTINUE`, which gives up the data that most nodes have lost.
-    """
-
-    UPDATE = auto()
     SCHEDULE = auto()
     GRANT_ACCESS = auto()
-    REVOKE_ACCESS = auto()
-    SUSPEND = auto()
-    RESUME = auto()
-    RESIZE = auto()
-    UPGRADE = auto()
-    DOWNGRADE = auto()
-    BACK_UP = auto()
-    RESTORE_BACKUP = auto()
-    SET_ARCHIVE = auto()
     ROLL_BACK = auto()
-    DELETE = auto()
-    UNDO_DELETION = auto()
-    START_NEW_ENGINE = auto()
-    STOP_FORMER = auto()
-    DELETE_FORMER = auto()
-    RESTART = auto()
-    MOVE = auto()
-    RECOVER = auto()
-    CONTINUE = auto()
-    EXPAND_DISK = auto()
 
 
-# The requests that have no kind of operation of their own.
-_OTHER_REQUESTS = {
-    Change.SCHEDULE: Declaration(rank=Rank.BESIDE, despite_suspension=True),
-    Change.GRANT_ACCESS: Declaration(rank=Rank.BESIDE, permission=Permission.CREDENTIALS_WRITE, needs_own_engine=False),
-    Change.ROLL_BACK: Declaration(rank=Rank.URGENT, despite_suspension=True),
+# What a user can request for an existing cluster.
+Change = OperationKind | OtherChange
+
+_OTHER_CHANGES = {
+    OtherChange.SCHEDULE: Declaration(rank=Rank.BESIDE, despite_suspension=True),
+    OtherChange.GRANT_ACCESS: Declaration(
+        rank=Rank.BESIDE, permission=Permission.CREDENTIALS_WRITE, needs_own_engine=False
+    ),
+    OtherChange.ROLL_BACK: Declaration(rank=Rank.URGENT, despite_suspension=True),
 }
 
 
 def declaration_for(change: Change) -> Declaration:
-    """Return the declaration of a request, which is that of the kind of operation with the same name."""
-    return _OTHER_REQUESTS.get(change) or declaration_of(OperationKind[change.name])
+    """Return the declaration of a request."""
+    return _OTHER_CHANGES[change] if isinstance(change, OtherChange) else declaration_of(change)
 
 
 def permission_for_change(change: Change) -> Permission:
@@ -123,7 +103,7 @@ def _excluded(change: Change, situation: Situation) -> ControlPlaneError | None:
     """Refuse what this kind of cluster never accepts: one on a former engine, a temporary one, or a deleted one."""
     if not situation.is_managed and declaration_for(change).needs_own_engine:
         return Unmanaged.of(situation.release)
-    if situation.is_temporary and change is Change.GRANT_ACCESS:
+    if situation.is_temporary and change is OtherChange.GRANT_ACCESS:
         return TemporaryCluster(
             "This is a temporary copy for a restore test. It cannot be accessed, and is deleted automatically."
         )
@@ -141,7 +121,7 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
         return None
     if deletion is Deletion.FINAL:
         return AlreadyDeleting("This cluster is being deleted, and that can no longer be undone.")
-    if change is Change.GRANT_ACCESS:
+    if change is OtherChange.GRANT_ACCESS:
         return AlreadyDeleting("This cluster is being deleted. Undo the deletion before you grant access.")
     if deletion is Deletion.UNDOABLE:
         return AlreadyDeleting(

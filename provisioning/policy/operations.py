@@ -8,7 +8,7 @@ from common.errors import ControlPlaneError
 from provisioning.domain.enums import OperationKind, OperationState
 from provisioning.domain.situation import Deletion, OperationSituation, Situation
 from provisioning.errors import InMaintenance, NotCancellable, NotForceable, NotRetryable, Unmanaged
-from provisioning.policy.changes import Change, change_refusal
+from provisioning.policy.changes import OtherChange, change_refusal
 from provisioning.policy.declaration import Undo
 from provisioning.policy.kinds import declaration_of
 from tenants.roles import Permission
@@ -79,7 +79,7 @@ def _cancel_refusal(operation: OperationSituation, situation: Situation) -> Cont
     # Flowplane itself deletes a restore test's copy.
     if undo is None or undo is Undo.ABANDON or situation.is_temporary:
         return None
-    return change_refusal(Change[undo.name], situation)
+    return change_refusal(undo if isinstance(undo, OperationKind) else OtherChange.ROLL_BACK, situation)
 
 
 def _why_not_cancellable(operation: OperationSituation, situation: Situation) -> str:

@@ -19,7 +19,6 @@ from provisioning.domain import verdicts
 from provisioning.domain.enums import (
     OPEN_STATES,
     PASSED_STEPS,
-    STEP_TITLES,
     OperationKind,
     OperationState,
     StepKind,
@@ -244,7 +243,7 @@ def _step_detail(step: OperationStep, now: datetime, word: Callable[[str], str])
     kind = StepKind(step.kind)
     return StepDetail(
         kind=kind,
-        title=STEP_TITLES.get(kind, kind.replace("_", " ").capitalize()),
+        title=declaration_of_step(kind).title,
         state=StepState(step.state),
         waits_for=word(step.waits_for),
         started_at=step.started_at,

@@ -155,5 +155,5 @@ def _describe_audience(cluster: selectors.ClusterDetail, scopes: Sequence[str] =
 
 def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> selectors.ClusterDetail:
     detail = selectors.cluster(actor, cluster_id)
-    policy.enforce(policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation))
+    policy.enforce(policy.change_refusal(policy.OtherChange.GRANT_ACCESS, detail.situation))
     return detail

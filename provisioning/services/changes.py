@@ -23,7 +23,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.situation import Situation
 from provisioning.models import Cluster, Operation
 from provisioning.models.operations import IS_SIDE_OPERATION
-from provisioning.policy import Change
+from provisioning.policy import Change, OtherChange
 from provisioning.policy.changes import declaration_for
 from provisioning.policy.declaration import Rank
 from provisioning.policy.kinds import NO_OP_KIND, declaration_of, list_kinds, title_of_kind
@@ -65,7 +65,7 @@ def apply_change(
     else:
         change = validator(row)
     # Cancelling only returns to what was admitted before.
-    if requested is not Change.ROLL_BACK:
+    if requested is not OtherChange.ROLL_BACK:
         spending.check_change(actor, row, change.kind, change.fields, change.changes)
     return save_change(actor, row, change)
 

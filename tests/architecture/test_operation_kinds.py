@@ -18,10 +18,20 @@ from provisioning.policy.kinds import KINDS, SIDE_KINDS
 DECLARATIONS = ("provisioning/domain/enums.py", "provisioning/domain/steps.py", "provisioning/policy/kinds.py")
 # Every other module counts as shared, unless it implements a feature that requests or reads these kinds.
 FEATURES = {
-    "console/buttons.py": "DELETE",
+    "console/buttons.py": (
+        "BACK_UP DELETE DELETE_FORMER DOWNGRADE EXPAND_DISK MOVE RECOVER RESIZE RESTORE_BACKUP RESUME "
+        "REVOKE_ACCESS SET_ARCHIVE START_NEW_ENGINE STOP_FORMER SUSPEND UNDO_DELETION UPGRADE"
+    ),
     "console/labels.py": "CREATE DELETE RESTORE_BACKUP UPGRADE",
-    "provisioning/former/policy.py": "START_NEW_ENGINE",
+    "console/navigation/tables.py": "UPDATE",
+    "console/views/cluster/archives.py": "RESTORE_BACKUP",
+    "console/views/cluster/changes.py": (
+        "DELETE_FORMER DOWNGRADE EXPAND_DISK MOVE RECOVER RESIZE RESUME REVOKE_ACCESS SET_ARCHIVE START_NEW_ENGINE "
+        "STOP_FORMER SUSPEND UNDO_DELETION UPGRADE"
+    ),
+    "provisioning/former/policy.py": "DELETE_FORMER SET_ARCHIVE START_NEW_ENGINE STOP_FORMER SUSPEND",
     "provisioning/former/reconciling.py": "DELETE_FORMER",
+    "provisioning/former/requests.py": "DELETE_FORMER START_NEW_ENGINE STOP_FORMER",
     "provisioning/former/validators.py": "DELETE_FORMER START_NEW_ENGINE STOP_FORMER UNDO_DELETION",
     "provisioning/models/clusters.py": "CREATE",
     "provisioning/monitoring/operator_alerts.py": "MOVE",
@@ -37,19 +47,27 @@ FEATURES = {
     "provisioning/services/cluster/automatic_growth.py": "EXPAND_DISK RESIZE",
     "provisioning/services/cluster/automatic_restarts.py": "RESTART",
     "provisioning/services/cluster/cluster_settings.py": "SET_ARCHIVE UPDATE",
-    "provisioning/services/cluster/clusters.py": "CREATE DELETE DOWNGRADE UPGRADE",
+    "provisioning/services/cluster/clusters.py": (
+        "BACK_UP CREATE DELETE DOWNGRADE RESIZE RESTART RESTORE_BACKUP RESUME REVOKE_ACCESS SUSPEND UNDO_DELETION "
+        "UPDATE UPGRADE"
+    ),
     "provisioning/services/cluster/disks.py": "EXPAND_DISK",
+    "provisioning/services/cluster/points_in_time.py": "RESTORE_BACKUP",
     "provisioning/services/cluster/repeated_upgrades.py": "UPGRADE",
     "provisioning/services/cluster/schedules.py": "BACK_UP",
+    "provisioning/services/cluster/suspension_requests.py": "UPDATE",
     "provisioning/services/deletion_reports.py": "DELETE",
     "provisioning/services/drills.py": "CREATE DELETE",
+    "provisioning/services/maintenance/requests.py": "UPDATE",
     "provisioning/services/maintenance/waves/members.py": "BACK_UP",
     "provisioning/services/moves/requests.py": "MOVE RECOVER",
     "provisioning/services/notifications/growth_mails.py": "EXPAND_DISK RESIZE",
     "provisioning/services/old_records.py": "DELETE",
     "provisioning/services/operator/data_loss.py": "CONTINUE",
+    "provisioning/services/operator/draining.py": "MOVE RECOVER",
     "provisioning/services/operator/lost_regions.py": "RECOVER",
     "provisioning/services/operator/sanctions/measures.py": "DELETE SUSPEND",
+    "provisioning/services/operator/suspensions.py": "RESUME",
     "provisioning/services/requested_disks.py": "EXPAND_DISK",
     "provisioning/services/rollbacks.py": "RESIZE",
     "provisioning/services/stale_database.py": "DELETE",

@@ -20,7 +20,6 @@ from console.labels import (
     title_of,
 )
 from provisioning.domain.enums import (
-    STEP_TITLES,
     BackupReason,
     BackupState,
     Condition,
@@ -34,6 +33,7 @@ from provisioning.domain.enums import (
     label_of,
 )
 from provisioning.domain.spec import Lifecycle
+from provisioning.domain.steps import declaration_of_step
 from provisioning.domain.verdicts import PRIORS, Verdict
 from tenants.roles import API_SCOPES, Role
 
@@ -62,7 +62,7 @@ def test_every_state_has_an_explicit_label() -> None:
 
 @pytest.mark.parametrize("step", list(StepKind))
 def test_every_step_has_a_title_and_an_expected_duration(step: StepKind) -> None:
-    assert STEP_TITLES[step][0].isupper()
+    assert declaration_of_step(step).title[0].isupper()
     assert step in PRIORS or step is StepKind.UNDO_WINDOW
 
 

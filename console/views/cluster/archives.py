@@ -23,7 +23,7 @@ from console.forms import RestoreForm, TimeForm
 from console.times import UnreadableTime, format_time_input, parse_time
 from console.views.common import call_service, no_store, organization_page, renew_generation, status_of
 from provisioning import policy, selectors, services
-from provisioning.policy import Change
+from provisioning.domain.enums import OperationKind
 from provisioning.selectors import ArchiveSource
 from tenants.actor import Actor
 
@@ -59,7 +59,7 @@ def point_in_time(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpR
 @organization_page
 def restore_to_time(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Preview a restore to a time, and start it once the user types the cluster's name."""
-    actor.require(policy.permission_for_change(Change.RESTORE_BACKUP))
+    actor.require(policy.permission_for_change(OperationKind.RESTORE_BACKUP))
     detail = selectors.cluster(actor, cluster_id)
     row, as_of = detail.row, read_link_time(request.GET.get("as_of", ""))
     form = RestoreForm(request.POST or None, initial={"generation": row.spec_generation}, expected_name=row.name)

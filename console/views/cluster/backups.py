@@ -25,7 +25,7 @@ from console.views.common import (
     status_of,
 )
 from provisioning import selectors, services
-from provisioning.policy import Change
+from provisioning.policy import OtherChange
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -175,7 +175,7 @@ def _schedule_form(detail: ClusterDetail, request: HttpRequest | None = None) ->
 
 
 def _cluster_context(request: HttpRequest, detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
-    may_schedule = buttons.may_request(detail, actor, Change.SCHEDULE)
+    may_schedule = buttons.may_request(detail, actor, OtherChange.SCHEDULE)
     return {
         "cluster": detail,
         "form": form if may_schedule else None,

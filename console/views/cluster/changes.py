@@ -36,8 +36,9 @@ from console.views.common import (
     status_of,
 )
 from provisioning import policy, selectors, services
+from provisioning.domain.enums import OperationKind
 from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
-from provisioning.policy import Change
+from provisioning.policy import Change, OtherChange
 from provisioning.selectors import ClusterDetail
 from provisioning.selectors.costs import estimate_ceilings, size_offers
 from provisioning.selectors.moves import list_targets, target_refusal
@@ -74,35 +75,35 @@ CHANGES = {
         "Suspend", "Suspend cluster",
         "The engine stops and its data is kept. Clients cannot connect until you resume the cluster. "
         "Timers that become due in the meantime fire after it resumes.",
-        Change.SUSPEND, services.suspend_cluster,
+        OperationKind.SUSPEND, services.suspend_cluster,
     ),
     "resume": ChangePage(
         "Resume", "Resume cluster", "The engine restarts with its existing data.",
-        Change.RESUME, services.resume_cluster,
+        OperationKind.RESUME, services.resume_cluster,
     ),
     "restore": ChangePage(
         "Undo deletion", "Undo deletion",
         "A cluster that was running restarts with its data. A cluster that was suspended stays suspended. "
         "The cluster counts against your plan again.",
-        Change.UNDO_DELETION, services.undo_deletion,
+        OperationKind.UNDO_DELETION, services.undo_deletion,
     ),
     "revoke-access": ChangePage(
         "Revoke access now", "Revoke access",
         "The engine rejects all access tokens issued so far. Clients with an active credential request "
         "a new token and reconnect. To block a client, disable or delete its credential first.",
-        Change.REVOKE_ACCESS, services.revoke_access, is_danger=True,
+        OperationKind.REVOKE_ACCESS, services.revoke_access, is_danger=True,
     ),
     "stop-former-engine": ChangePage(
         "Stop the former engine", "Stop engine permanently",
         "The former engine stops permanently, and its running instances cannot be continued. You can later start the "
         "cluster on the new engine, without its data.",
-        Change.STOP_FORMER, stop_former_engine, is_danger=True,
+        OperationKind.STOP_FORMER, stop_former_engine, is_danger=True,
     ),
     "delete-former-data": ChangePage(
         "Delete old data", "Delete old data",
         "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
         "new engine are kept.",
-        Change.DELETE_FORMER, delete_former_data, is_danger=True, typed_form=FormerDataForm,
+        OperationKind.DELETE_FORMER, delete_former_data, is_danger=True, typed_form=FormerDataForm,
     ),
 }  # fmt: skip
 
@@ -190,14 +191,14 @@ CHOICES = {
     "resize": ChoicePage(
         "Resize", "Resize cluster",
         "Address, credentials, processes and instances are kept. The preview shows whether there is any downtime.",
-        Change.RESIZE, services.resize_cluster,
+        OperationKind.RESIZE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
         empty_message="No other size has this cluster’s replication factor, and at least its partitions and cells.",
     ),
     "expand-disk": ChoicePage(
         "Expand disk", "Expand disk",
         "Each node gets a larger disk while it serves. The history may use a quarter of it.",
-        Change.EXPAND_DISK, services.expand_disk,
+        OperationKind.EXPAND_DISK, services.expand_disk,
         form=DiskForm, choices=_disks,
         empty_message="This cluster has the largest disk already.",
     ),
@@ -205,14 +206,14 @@ CHOICES = {
         "Automatic growth", "Save ceilings",
         "The cluster gets more disk or memory before it runs short, up to these ceilings. You pay only for what it "
         "has. Owners and admins get a mail about each growth.",
-        Change.SCHEDULE, services.update_cluster,
+        OtherChange.SCHEDULE, services.update_cluster,
         form=CeilingsForm, choices=_disk_ceilings, form_arguments=_size_ceilings, initial=_current_ceilings,
         return_to="console:cluster_size",
     ),
     "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",
         "The cluster moves to a newer engine release. Processes, instances and credentials are kept.",
-        Change.UPGRADE, services.upgrade_cluster,
+        OperationKind.UPGRADE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
         empty_message="No upgrade is available on this cluster’s channel.",
     ),
@@ -220,7 +221,7 @@ CHOICES = {
         "Downgrade", "Downgrade cluster",
         "The cluster goes back to an earlier engine release, without the features added since. Processes, instances "
         "and credentials are kept, including those from after the upgrade.",
-        Change.DOWNGRADE, services.downgrade_cluster,
+        OperationKind.DOWNGRADE, services.downgrade_cluster,
         form=DowngradeForm, choices=lambda detail: [(version, version) for version in detail.downgrades],
         empty_message="No earlier release on this cluster’s channel can read its data.",
     ),
@@ -228,20 +229,20 @@ CHOICES = {
         "Move to another region", "Move cluster",
         "The cluster keeps its address, credentials, instances, history, settings and backups. Clients pause, usually "
         "for well under a minute, and reconnect by themselves.",
-        Change.MOVE, move_cluster,
+        OperationKind.MOVE, move_cluster,
         form=TargetRegionForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
     ),
     "recover": ChoicePage(
         "Recover in another region", "Recover cluster",
         "The cluster starts from its newest archived time or backup, with its address, credentials and settings.",
-        Change.RECOVER, recover_cluster,
+        OperationKind.RECOVER, recover_cluster,
         form=TargetRegionForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
     ),
     "archive": ChoicePage(
         "Point-in-time recovery", "Save setting",
         "The engine archives its log in the backup store every minute, from the time you turn this on. Turning it on "
         "or off restarts the engine. Changing only the days does not.",
-        Change.SET_ARCHIVE, services.update_cluster,
+        OperationKind.SET_ARCHIVE, services.update_cluster,
         form=ArchiveForm, choices=lambda _detail: archive_choices(), initial=_archive_days,
         return_to="console:cluster_backups",
     ),
@@ -249,7 +250,7 @@ CHOICES = {
         "Start on the new engine", "Start on the new engine",
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
         "starts empty. It counts against your plan again.",
-        Change.START_NEW_ENGINE, start_on_new_engine,
+        OperationKind.START_NEW_ENGINE, start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
         empty_message="This cluster is already on the new engine.",
     ),

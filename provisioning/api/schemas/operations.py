@@ -9,12 +9,12 @@ from rest_framework import serializers
 from billing.api.prices import PriceRuleSchema
 from provisioning.api.schemas.fields import SecondsField
 from provisioning.domain.enums import (
-    STEP_TITLES,
     OperationKind,
     OperationState,
     StepKind,
     StepState,
 )
+from provisioning.domain.steps import declaration_of_step
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail
 from provisioning.services import Preview
@@ -178,7 +178,7 @@ class PreviewSchema(ResponseSchema):
 
     @staticmethod
     def read_steps(preview: Preview) -> list[dict[str, str]]:
-        return [{"kind": step, "title": STEP_TITLES[step]} for step in preview.steps]
+        return [{"kind": step, "title": declaration_of_step(step).title} for step in preview.steps]
 
     @staticmethod
     def read_expected_seconds(preview: Preview) -> float:

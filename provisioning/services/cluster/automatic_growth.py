@@ -25,7 +25,6 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation, Size
 from provisioning.models.clusters import HAS_CEILING, ClusterQuerySet
-from provisioning.policy import Change
 from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
 from provisioning.selectors.options import sizes_with_more_memory
@@ -155,7 +154,7 @@ def _request_memory(row: Cluster) -> Obstacle | None:
     size = _choose_size(row, larger)
     if size is None:
         return Obstacle.CEILING if larger else Obstacle.CATALOGUE
-    apply_change(_actor_for(row), row.pk, None, Change.RESIZE, lambda locked: _validate_growth(locked, size))
+    apply_change(_actor_for(row), row.pk, None, OperationKind.RESIZE, lambda locked: _validate_growth(locked, size))
     return None
 
 

@@ -111,7 +111,7 @@ def _require_right_to_delete(actor: Actor, row: Cluster, changes: Changes) -> No
 
 def _validate_archive_switch(row: Cluster, archive_days: int) -> tuple[StepKind, ...]:
     """Return the steps that turn archiving on or off. Only the locked row shows that an update is such a change."""
-    policy.enforce(policy.change_refusal(policy.Change.SET_ARCHIVE, read.load_situation(row, now_of(row))))
+    policy.enforce(policy.change_refusal(OperationKind.SET_ARCHIVE, read.load_situation(row, now_of(row))))
     before, previous = read.last_observed(row), row.archive_days
     row.archive_days = archive_days
     steps = forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)

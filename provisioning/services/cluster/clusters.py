@@ -22,7 +22,7 @@ from provisioning.domain.sizing import CEILINGS
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import AlreadyDeleting
 from provisioning.models import Operation, SuspensionSchedule
-from provisioning.policy import Change
+from provisioning.policy import OtherChange
 from provisioning.policy.confirmations import voids_confirmation
 from provisioning.services.changes import apply_change, lock_for_change, record_operation, save_change
 from provisioning.services.cluster.cluster_settings import Schedule, validate_update
@@ -133,7 +133,7 @@ def update_cluster(
         max_size=max_size,
         sleep=SleepSettings(sleeps_when_unused, sleeps_with_webhooks, is_sleep_confirmed),
     )
-    change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
+    change = OtherChange.SCHEDULE if backup_every_hours or drill_every_days else OperationKind.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)
     if voids_confirmation(operation.changes):
         SuspensionSchedule.objects.for_organization(actor.organization).filter(cluster=cluster_id).update(
@@ -144,22 +144,22 @@ def update_cluster(
 
 def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Stop the engine and keep its data."""
-    return apply_change(actor, cluster_id, expected_generation, Change.SUSPEND, validate_suspend)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.SUSPEND, validate_suspend)
 
 
 def resume_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Start a suspended cluster's engine with its existing data."""
-    return apply_change(actor, cluster_id, expected_generation, Change.RESUME, validate_resume)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.RESUME, validate_resume)
 
 
 def restart_cluster(*, actor: Actor, cluster_id: UUID) -> Operation:
     """Restart the nodes with their data: one at a time, if they have replicas."""
-    return apply_change(actor, cluster_id, None, Change.RESTART, validate_restart)
+    return apply_change(actor, cluster_id, None, OperationKind.RESTART, validate_restart)
 
 
 def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Invalidate all tokens issued so far by raising the token version. An engine before 1.9.0 restarts for that."""
-    return apply_change(actor, cluster_id, expected_generation, Change.REVOKE_ACCESS, validate_revoke_access)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.REVOKE_ACCESS, validate_revoke_access)
 
 
 def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_generation: int | None = None) -> Operation:
@@ -170,7 +170,7 @@ def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_genera
         LimitReached: the plan has no room for that much more memory or disk.
         OperationInProgress: an upgrade must finish first.
     """
-    return apply_change(actor, cluster_id, expected_generation, Change.RESIZE, validate_resize(size))
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.RESIZE, validate_resize(size))
 
 
 def upgrade_cluster(
@@ -189,7 +189,7 @@ def upgrade_cluster(
         OperationInProgress: an upgrade or restore must finish first.
     """
     validator = validate_release_change(OperationKind.UPGRADE, release, without_backup=without_backup)
-    return apply_change(actor, cluster_id, expected_generation, Change.UPGRADE, validator, release=release)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.UPGRADE, validator, release=release)
 
 
 def downgrade_cluster(
@@ -208,7 +208,7 @@ def downgrade_cluster(
         OperationInProgress: a rollout must finish first.
     """
     validator = validate_release_change(OperationKind.DOWNGRADE, release, without_backup=without_backup)
-    return apply_change(actor, cluster_id, expected_generation, Change.DOWNGRADE, validator, release=release)
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.DOWNGRADE, validator, release=release)
 
 
 def back_up_cluster(
@@ -224,7 +224,7 @@ def back_up_cluster(
         NotAvailable: the engine is not healthy.
         OperationInProgress: another operation must finish first.
     """
-    return apply_change(actor, cluster_id, expected_generation, Change.BACK_UP, validate_backup(reason))
+    return apply_change(actor, cluster_id, expected_generation, OperationKind.BACK_UP, validate_backup(reason))
 
 
 def restore_backup(
@@ -237,7 +237,7 @@ def restore_backup(
         BackupNotUsable: the backup is not complete, or its partitions or release are incompatible.
     """
     return apply_change(
-        actor, cluster_id, expected_generation, Change.RESTORE_BACKUP, validate_restore(actor, backup_id)
+        actor, cluster_id, expected_generation, OperationKind.RESTORE_BACKUP, validate_restore(actor, backup_id)
     )
 
 
@@ -258,7 +258,7 @@ def request_deletion(
         DeletionProtected: the protection must be turned off first.
         AlreadyDeleting: a purge comes after the undo window has closed.
     """
-    row, situation = lock_for_change(actor, cluster_id, expected_generation, Change.DELETE)
+    row, situation = lock_for_change(actor, cluster_id, expected_generation, OperationKind.DELETE)
     if situation.deletion is Deletion.FINAL or (situation.deletion is Deletion.UNDOABLE and not purge):
         current = Operation.objects.filter(cluster=row, kind=OperationKind.DELETE).order_by("created_at").last()
         if current is None or (purge and current.steps.filter(kind=StepKind.UNDO_WINDOW).exists()):
@@ -272,5 +272,10 @@ def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | 
     """Undo a deletion while its undo window is open. The plan's limits are checked again."""
     validator, former_validator = validate_undo_deletion, FormerHook.VALIDATE_UNDO_DELETION
     return apply_change(
-        actor, cluster_id, expected_generation, Change.UNDO_DELETION, validator, former_validator=former_validator
+        actor,
+        cluster_id,
+        expected_generation,
+        OperationKind.UNDO_DELETION,
+        validator,
+        former_validator=former_validator,
     )

@@ -10,7 +10,6 @@ from provisioning.domain.enums import OPEN_STATES, OperationKind, StepKind
 from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation
-from provisioning.policy import Change
 from provisioning.policy.kinds import NO_OP_KIND
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.validating import limits, spending
@@ -27,7 +26,7 @@ def expand_disk(*, actor: Actor, cluster_id: UUID, disk_gib: int, expected_gener
         InvalidSpec: the disk would shrink.
         LimitReached: the plan has no room for it.
     """
-    row, _ = lock_for_change(actor, cluster_id, expected_generation, Change.EXPAND_DISK)
+    row, _ = lock_for_change(actor, cluster_id, expected_generation, OperationKind.EXPAND_DISK)
     if current := row.operations.filter(kind=OperationKind.EXPAND_DISK, state__in=OPEN_STATES).first():
         if current.changes["disk_mib"][1] == disk_gib * MIB_PER_GIB:
             return current
@@ -37,7 +36,7 @@ def expand_disk(*, actor: Actor, cluster_id: UUID, disk_gib: int, expected_gener
 
 def check_retry(actor: Actor, operation: Operation) -> None:
     """Admit a failed expansion again. One that the region has refused holds no room in the plan."""
-    row, _ = lock_for_change(actor, operation.cluster_id, None, Change.EXPAND_DISK)
+    row, _ = lock_for_change(actor, operation.cluster_id, None, OperationKind.EXPAND_DISK)
     _validate(actor, row, operation.changes["disk_mib"][1] // MIB_PER_GIB)
 
 

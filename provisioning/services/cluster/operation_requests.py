@@ -13,7 +13,7 @@ from provisioning import policy, workqueue
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupReason, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation
-from provisioning.policy import Change, Control
+from provisioning.policy import Control, OtherChange
 from provisioning.policy.declaration import Rank, Undo
 from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.services import drills, orphans
@@ -50,7 +50,7 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
         return opposite
     if declared.undo is Undo.ROLL_BACK:
         validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
-        return apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
+        return apply_change(actor, cluster_id, None, OtherChange.ROLL_BACK, validator)
     return _abandon(actor, operation)
 
 

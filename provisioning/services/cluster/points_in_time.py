@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning import executor, policy
 from provisioning import selectors as read
-from provisioning.domain.enums import BackupReason, BackupState
+from provisioning.domain.enums import BackupReason, BackupState, OperationKind
 from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.spec import BackupRef, ClusterRequest
 from provisioning.errors import BackupNotUsable, OperationInProgress
@@ -32,7 +32,7 @@ def restore_to_time(
     *, actor: Actor, cluster_id: UUID, as_of: datetime, expected_generation: int | None = None
 ) -> Operation:
     """Replace a cluster's data with what it had at a time. Raises like `restore_backup` and `point_in_time`."""
-    require_change(actor, cluster_id, expected_generation, policy.Change.RESTORE_BACKUP)
+    require_change(actor, cluster_id, expected_generation, OperationKind.RESTORE_BACKUP)
 
     def restore(backup_id: UUID) -> Operation:
         return clusters.restore_backup(

@@ -11,10 +11,10 @@ from django.db import transaction
 from billing.pricing.hours import WeeklyHours
 from billing.services.budgets import record_answer
 from common.errors import Conflict
-from provisioning.domain.enums import SuspensionReason
+from provisioning.domain.enums import OperationKind, SuspensionReason
 from provisioning.errors import ConfirmationNeeded
 from provisioning.models import Cluster, SuspensionSchedule, SuspensionState
-from provisioning.policy import Change
+from provisioning.policy import OtherChange
 from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors import suspensions as read
 from provisioning.services.changes import lock_for_change
@@ -35,7 +35,7 @@ def save_schedule(
     Raises:
         ConfirmationNeeded: the cluster is protected or not for development, and no person has confirmed these hours.
     """
-    cluster, _ = lock_for_change(actor, cluster_id, None, Change.SCHEDULE)
+    cluster, _ = lock_for_change(actor, cluster_id, None, OtherChange.SCHEDULE)
     before = read.find_schedule(cluster)
     if before and before.hours == hours and read.is_schedule_active(before, cluster):
         return before
@@ -56,7 +56,7 @@ def save_schedule(
 @transaction.atomic
 def remove_schedule(*, actor: Actor, cluster_id: UUID, now: datetime) -> None:
     """Remove a cluster's schedule. If that has suspended the cluster, it is resumed. Raises `NotFound`."""
-    cluster, _ = lock_for_change(actor, cluster_id, None, Change.UPDATE)
+    cluster, _ = lock_for_change(actor, cluster_id, None, OperationKind.UPDATE)
     schedule = read.get_schedule(cluster)
     check_longer_hours(actor, cluster)
     changes = {"cluster": (None, cluster.name), "runs": (schedule.hours, None)}

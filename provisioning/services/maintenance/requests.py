@@ -10,6 +10,7 @@ from django.db import transaction
 from billing.pricing.hours import WeeklyHours
 from common.errors import Conflict, InvalidRequest, NotFound
 from provisioning import policy
+from provisioning.domain.enums import OperationKind
 from provisioning.models import Cluster, MaintenanceWindow, Operation, PendingMaintenance
 from provisioning.policy.maintenance import MIN_WINDOW, MaintenanceState
 from provisioning.selectors import maintenance as read
@@ -25,7 +26,7 @@ def save_window(
     *, actor: Actor, cluster_id: UUID, hours: WeeklyHours, is_volunteer: bool = False, now: datetime
 ) -> read.WindowDetail:
     """Set a cluster's window. Pending maintenance moves with it, but never past its deadline."""
-    cluster, _ = lock_for_change(actor, cluster_id, None, policy.Change.SCHEDULE)
+    cluster, _ = lock_for_change(actor, cluster_id, None, policy.OtherChange.SCHEDULE)
     if hours.length < MIN_WINDOW:
         raise InvalidRequest("A maintenance window lasts at least an hour.", field="ends")
     before = read.window_of(cluster)
@@ -44,7 +45,7 @@ def save_window(
 @transaction.atomic
 def reset_window(*, actor: Actor, cluster_id: UUID, now: datetime) -> None:
     """Go back to the default window, and stop volunteering."""
-    cluster, _ = lock_for_change(actor, cluster_id, None, policy.Change.UPDATE)
+    cluster, _ = lock_for_change(actor, cluster_id, None, OperationKind.UPDATE)
     before = read.window_of(cluster)
     MaintenanceWindow.objects.filter(cluster=cluster).delete()
     cluster.refresh_from_db()
@@ -90,7 +91,7 @@ def postpone(*, actor: Actor, cluster_id: UUID, maintenance_id: UUID, now: datet
 
 
 def _lock_waiting(actor: Actor, cluster_id: UUID, maintenance_id: UUID, generation: int | None) -> PendingMaintenance:
-    cluster, _ = lock_for_change(actor, cluster_id, generation, policy.Change.SCHEDULE)
+    cluster, _ = lock_for_change(actor, cluster_id, generation, policy.OtherChange.SCHEDULE)
     row = cluster.maintenance.select_for_update().filter(pk=maintenance_id).first()
     if row is None:
         raise NotFound("This cluster has no such maintenance.")

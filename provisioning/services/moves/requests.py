@@ -11,7 +11,6 @@ from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import BackupNotUsable, InvalidSpec, NotAvailable
 from provisioning.models import IS_MANAGED, Cluster, Move, Operation, Region
-from provisioning.policy import Change
 from provisioning.selectors.moves import NO_SUCH_REGION, choose_target, list_targets, target_refusal
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.validating.validation import ValidatedChange
@@ -40,7 +39,7 @@ def move_cluster(
     Raises:
         InvalidSpec, NoRegionAvailable: that region, or every region, refuses the cluster.
     """
-    row, _ = lock_for_change(actor, cluster_id, expected_generation, Change.MOVE)
+    row, _ = lock_for_change(actor, cluster_id, expected_generation, OperationKind.MOVE)
     if not row.requires_data or row.previous_size_id:
         raise NotAvailable("This cluster has not run with its present data and size yet. Resume it first.")
     last = StepKind.UNFREEZE if row.lifecycle == Lifecycle.RUNNING else StepKind.STOP_ENGINE
@@ -52,7 +51,7 @@ def recover_cluster(
     *, actor: Actor, cluster_id: UUID, region: str = "", expected_generation: int | None = None
 ) -> Operation:
     """Start a lost region's cluster in another, from its newest data in the store. Raises like `move_cluster`."""
-    row, _ = lock_for_change(actor, cluster_id, expected_generation, Change.RECOVER)
+    row, _ = lock_for_change(actor, cluster_id, expected_generation, OperationKind.RECOVER)
     if not row.archive_days and not row.backups.filter(IS_MANAGED, state=BackupState.COMPLETED).exists():
         raise BackupNotUsable("This cluster has neither a backup nor a log archive, so it cannot be recovered.")
     target = _resolve(row, region)

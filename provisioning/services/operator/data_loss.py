@@ -10,7 +10,6 @@ from django.db import transaction
 from provisioning.domain.data_loss import AWAITS_ERASURES, DataLoss, format_second
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
-from provisioning.policy import Change
 from provisioning.services.changes import apply_change
 from provisioning.services.older_data import forget_lost_moves
 from provisioning.services.operator.run import ActionRun
@@ -44,7 +43,7 @@ def continue_without_erasures(run: ActionRun, row: Cluster) -> None:
 def accept_loss(*, actor: Actor, cluster_id: UUID, without_erasures: bool = False) -> Operation:
     """Request that a cluster continues from its remaining data."""
     validate = partial(_validate, without_erasures=without_erasures)
-    operation = apply_change(actor, cluster_id, None, Change.CONTINUE, validate)
+    operation = apply_change(actor, cluster_id, None, OperationKind.CONTINUE, validate)
     forget_lost_moves(operation.cluster, _loss_of(operation.cluster).complete_until)
     return operation
 

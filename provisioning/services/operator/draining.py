@@ -13,7 +13,7 @@ from django.db.models import OuterRef, Subquery
 from common.errors import Conflict
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.domain.enums import Phase, label_of
+from provisioning.domain.enums import OperationKind, Phase, label_of
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InvalidSpec, NoRegionAvailable
@@ -124,7 +124,7 @@ def _describe_outlook(row: Any, targets: Sequence[Region]) -> str:
         return "It will be deleted, so it does not move."
     if row.open_operation_kind in MOVE_KINDS:
         return "It is moving now."
-    change = policy.Change.RECOVER if row.region.lost_since else policy.Change.MOVE
+    change = OperationKind.RECOVER if row.region.lost_since else OperationKind.MOVE
     if refusal := policy.change_refusal(change, situation_of(row, now=row.now, operation_kind=None)):
         return refusal.message
     try:

@@ -66,7 +66,7 @@ def _plan(rows: QuerySet[Cluster]) -> Iterator[tuple[Cluster, Region | str]]:
     targets, now = list_targets(), database_now()
     ranked = rows.annotate(is_running=Q(lifecycle=Lifecycle.RUNNING), is_production=Q(stage=Stage.PROD))
     for row in ranked.select_related("region").order_by("-is_running", "-is_production", "created_at"):
-        if refusal := policy.change_refusal(policy.Change.RECOVER, situation_of(row, now=now, operation_kind=None)):
+        if refusal := policy.change_refusal(OperationKind.RECOVER, situation_of(row, now=now, operation_kind=None)):
             yield row, refusal.message
         elif not row.archive_days:
             yield row, "Without a log archive, the team decides whether its newest backup will do."

@@ -6,11 +6,11 @@ from dataclasses import replace
 from uuid import UUID
 
 from common.errors import Conflict
+from provisioning.domain.enums import OperationKind
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import TemporaryCluster, Unmanaged
 from provisioning.models import Cluster, Operation, SanctionCase
-from provisioning.policy import Change
 from provisioning.policy.actions import DISCARDED_WORK
 from provisioning.selectors.suspensions import (
     CLOSURE_SUSPENSION,
@@ -196,7 +196,7 @@ def _stop(*, actor: Actor, cluster_id: UUID, cause: str, interruption: RolloutIn
 
 
 def _resume(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
-    row, _ = lock_for_change(actor, cluster_id, None, Change.RESUME)
+    row, _ = lock_for_change(actor, cluster_id, None, OperationKind.RESUME)
     change = validate_resume(row)
     return save_change(actor, row, replace(change, changes={**change.changes, cause: [True, False]}))
 

@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from provisioning.conditions import derive
-from provisioning.domain.enums import STEP_TITLES, OperationKind, Phase, StepKind, summarize
+from provisioning.domain.enums import OperationKind, Phase, summarize
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.planner import next_action
 from provisioning.policy.kinds import declaration_of
@@ -66,7 +66,3 @@ def test_phase_of_a_deletion() -> None:
     assert summarize((), **common, undo_window_open=True) is Phase.DELETION_SCHEDULED  # type: ignore[arg-type]
     assert summarize((), **common) is Phase.DELETING  # type: ignore[arg-type]
     assert summarize((), **common, is_deleted=True) is Phase.DELETED  # type: ignore[arg-type]
-
-
-def test_every_step_has_a_title() -> None:
-    assert set(STEP_TITLES) == set(StepKind)

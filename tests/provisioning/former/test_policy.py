@@ -6,7 +6,7 @@ import pytest
 
 from provisioning.domain.enums import FormerState, OperationKind
 from provisioning.domain.situation import Rollout
-from provisioning.policy import Change, change_refusal
+from provisioning.policy import change_refusal
 from tests.provisioning.policy.situations import SITUATIONS, STOPPED, code_of
 
 
@@ -21,4 +21,4 @@ from tests.provisioning.policy.situations import SITUATIONS, STOPPED, code_of
     ],
 )
 def test_deleting_old_data_after_the_move(fields, code):
-    assert code_of(change_refusal(Change.DELETE_FORMER, replace(SITUATIONS["moved"], **fields))) == code
+    assert code_of(change_refusal(OperationKind.DELETE_FORMER, replace(SITUATIONS["moved"], **fields))) == code

@@ -2,7 +2,8 @@
 
 import pytest
 
-from provisioning.policy import Change, change_refusal, is_change_relevant, permission_for_change
+from provisioning.domain.enums import OperationKind
+from provisioning.policy import OtherChange, change_refusal, is_change_relevant, permission_for_change
 from tenants.roles import Permission
 from tests.provisioning.policy.situations import SITUATIONS, code_of
 
@@ -21,10 +22,13 @@ CODES = {
     "U": "unmanaged",
     "X": "path_blocked",
 }
-# One column for each `Change`, in its order:
-#                     update schedule grant revoke | suspend resume resize upgrade downgrade | back_up restore
-#                   set_archive roll_back | delete undo | start_new stop_former delete_former | restart
-#                   | move recover continue expand_disk, which this release is too early for
+# One column for each change. This release is too early for the last four.
+COLUMNS = """
+    update schedule grant_access revoke_access   suspend resume resize upgrade downgrade
+    back_up restore_backup set_archive roll_back   delete undo_deletion   start_new_engine stop_former delete_former
+    restart   move recover continue expand_disk
+"""
+CHANGES = {change.name.lower(): change for change in (*OperationKind, *OtherChange) if change != OperationKind.CREATE}
 REFUSALS = {
     "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L X X",
     "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L X X",
@@ -52,8 +56,8 @@ REFUSALS = {
 
 @pytest.mark.parametrize("name", SITUATIONS)
 def test_refusals(name):
-    expected = {change: CODES[letter] for change, letter in zip(Change, REFUSALS[name].split(), strict=True)}
-    assert {change: code_of(change_refusal(change, SITUATIONS[name])) for change in Change} == expected
+    expected = {key: CODES[letter] for key, letter in zip(COLUMNS.split(), REFUSALS[name].split(), strict=True)}
+    assert {key: code_of(change_refusal(change, SITUATIONS[name])) for key, change in CHANGES.items()} == expected
 
 
 ALWAYS = {"update", "schedule", "grant_access", "revoke_access", "resize", "upgrade", "back_up", "restore_backup"}
@@ -77,7 +81,7 @@ ON_FORMER = {"update", "grant_access", "delete", "start_new_engine"}
     ],
 )
 def test_relevant_changes(name, relevant):
-    assert {change for change in Change if is_change_relevant(change, SITUATIONS[name])} == relevant
+    assert {key for key, change in CHANGES.items() if is_change_relevant(change, SITUATIONS[name])} == relevant
 
 
 @pytest.mark.parametrize(
@@ -85,10 +89,12 @@ def test_relevant_changes(name, relevant):
     [("suspended", None), ("restoring", None), ("upgrading", "change_under_way"), ("undo window", "already_deleting")],
 )
 def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
-    assert code_of(change_refusal(Change.UPGRADE, SITUATIONS[name], release="1.2.1")) == code
+    assert code_of(change_refusal(OperationKind.UPGRADE, SITUATIONS[name], release="1.2.1")) == code
 
 
 def test_changes_that_can_lose_data_need_the_permission_to_delete():
-    destructive = {change for change in Change if permission_for_change(change) is Permission.CLUSTERS_DELETE}
+    destructive = {
+        key for key, change in CHANGES.items() if permission_for_change(change) is Permission.CLUSTERS_DELETE
+    }
     former = {"start_new_engine", "stop_former", "delete_former"}
     assert destructive == {"restore_backup", "delete", "undo_deletion", "recover", "continue"} | former

@@ -10,7 +10,7 @@ from provisioning.domain.enums import OperationKind
 from provisioning.domain.health import Health
 from provisioning.domain.situation import FormerEngineStatus, RegionStatus, Rollout, Situation
 from provisioning.domain.spec import Lifecycle
-from provisioning.policy import Change, change_refusal
+from provisioning.policy import change_refusal
 from provisioning.policy.moves import recoverable
 from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 
@@ -18,8 +18,8 @@ SILENT = RegionStatus(unreachable_since=datetime(2026, 1, 1, tzinfo=UTC))
 LOST = replace(SILENT, is_lost=True)
 
 
-request_move = partial(change_refusal, Change.MOVE)
-request_suspension = partial(change_refusal, Change.SUSPEND)
+request_move = partial(change_refusal, OperationKind.MOVE)
+request_suspension = partial(change_refusal, OperationKind.SUSPEND)
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import pytest
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.health import Health
 from provisioning.domain.situation import Rollout
-from provisioning.policy import Change, change_refusal
+from provisioning.policy import change_refusal
 from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, healthy
 
 
@@ -20,7 +20,7 @@ from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, health
     ],
 )
 def test_a_refusal_says_what_to_do(situation, sentence):
-    assert sentence in change_refusal(Change.BACK_UP, situation).message
+    assert sentence in change_refusal(OperationKind.BACK_UP, situation).message
 
 
 @pytest.mark.parametrize(
@@ -32,4 +32,4 @@ def test_a_refusal_says_what_to_do(situation, sentence):
     ],
 )
 def test_a_refusal_during_a_rollout_says_what_to_do(situation, sentence):
-    assert sentence in change_refusal(Change.SUSPEND, situation).message
+    assert sentence in change_refusal(OperationKind.SUSPEND, situation).message
