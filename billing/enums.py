@@ -125,3 +125,8 @@ class VatIdStatus(StrEnum):
     UNCONFIRMED = "unconfirmed"
     CONFIRMED = "confirmed"
     INVALID = "invalid"
+
+
+# The references of the two write-offs that Flowplane books by itself.
+TOO_SMALL = "Too small to charge"
+GIVEN_UP = "Closed without payment"

@@ -16,8 +16,9 @@ from django.urls import reverse
 from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
-from billing.selectors.arrears import load_arrears_notice
-from billing.selectors.service import find_rules
+from billing.pricing.status import AccountStatus
+from billing.selectors.service import find_rules, find_support
+from billing.selectors.status import get_status
 from console.manual.topics import ACCOUNT_PAGE, help_url, manual_url
 from console.navigation.links import Link, Navigation
 from console.navigation.tables import ACCOUNT_TABS
@@ -28,7 +29,7 @@ from tenants import selectors
 from tenants.actor import Actor
 from tenants.auth import actor_of, known_memberships, sign_up
 from tenants.paging import Page
-from tenants.services.closures import has_purge_begun
+from tenants.roles import Permission
 
 # While a console view runs, `request.META` holds its actor, whose row-level security scope is set.
 VIEW_ACTOR_KEY = "flowplane.view_actor"
@@ -44,9 +45,8 @@ class PageFrame:
         with transaction.atomic(savepoint=False):
             self.actor: Actor = request.META.get(VIEW_ACTOR_KEY) or actor_of(request)
             self.organizations = _disambiguate_names(selectors.organizations_of(self.actor, known_memberships(request)))
-            concerned = None if self.actor.sees_only_tasks else self.actor.organization_id
-            self.arrears = concerned and load_arrears_notice(concerned)
-            self.is_beyond_return = concerned is not None and self.actor.is_closing and has_purge_begun(concerned)
+            may_know = Permission.ORGANIZATION_READ in self.actor.permissions and self.actor.organization_id
+            self.status = get_status(self.actor) if may_know else AccountStatus()
             # A view keeps its scope, so there the notices are read only by a page that shows them.
             self._notices = None if VIEW_ACTOR_KEY in request.META else self._load_notices()
 
@@ -114,6 +114,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
         "service_rules": find_rules,
+        "support_contact": find_support,
         "public_notices": public_notices,
         "has_mailbox": settings.MAILBOX_DIR is not None,
     }

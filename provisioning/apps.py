@@ -6,7 +6,8 @@ class ProvisioningConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows no clusters, write the mails about them, and tell billing about them."""
-        from billing.selectors import sizes, sleepers  # noqa: PLC0415 - it imports models
+        from billing.selectors import sizes, sleepers, status  # noqa: PLC0415 - it imports models
+        from provisioning.selectors import cases  # noqa: PLC0415 - as above
         from provisioning.selectors.names import load_display_names  # noqa: PLC0415 - as above
         from provisioning.selectors.sleep_forecast import describe_sleeper, query_sleepers  # noqa: PLC0415
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
@@ -26,3 +27,4 @@ class ProvisioningConfig(AppConfig):
         notices.register_topics()
         sizes.NAME_LOADERS.append(lambda: load_display_names()["plan_type"])
         sleepers.SLEEPER_SOURCES.append(sleepers.SleeperSource(query_sleepers, describe_sleeper))
+        status.CASE_SOURCES.append(status.CaseSource(cases.concerns, cases.describe_debt))

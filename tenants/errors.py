@@ -137,6 +137,7 @@ class NameTaken(Conflict):
 
 # The reason of a suspension or closure for debt, which payment lifts. No operator can give this one.
 DEBT_REASON = "Its charges have stayed unpaid after several reminders."
+_STATUS_HINT = "The page “Payment” and GET /api/v1/billing/status say what lifts that, and what happens next."
 
 
 class OrganizationSuspended(NotPermitted):
@@ -148,7 +149,7 @@ class OrganizationSuspended(NotPermitted):
     def because(cls, reason: str) -> OrganizationSuspended:
         """Return the error with its reason, and with who can lift the suspension."""
         if reason == DEBT_REASON:
-            return cls(f"This organization is suspended. {reason} The page “Payment” says what lifts that.")
+            return cls(f"This organization is suspended. {reason} {_STATUS_HINT}")
         return cls(f"An operator has suspended this organization, and only an operator can lift that. Reason: {reason}")
 
 

@@ -90,16 +90,22 @@ class RenderedMail:
 
 @dataclass(frozen=True, slots=True)
 class MailTopic:
-    """What a mail of a higher layer is about: its name, the path of its page, and what else its text needs."""
+    """What a mail of a higher layer is about: its name, the path of its page, and what else its text needs.
+
+    With `account_of`, the text gets that organization's `status` as it is when the mail is sent.
+    """
 
     name: str
     path: str
     details: Mapping[str, object] = field(default_factory=dict)
     write_attachment: AttachmentWriter | None = None
+    account_of: UUID | None = None
 
 
 # Higher layers add their kinds at startup. A function returns None if the mail is obsolete.
 TOPIC_FINDERS: dict[str, Callable[[OutgoingMail], MailTopic | None]] = {}
+# Billing adds the function that finds an organization's account status.
+STATUS_FINDERS: list[Callable[[UUID], object]] = []
 
 
 def deliver(mail_id: UUID) -> bool:
@@ -173,6 +179,7 @@ def render(row: OutgoingMail) -> RenderedMail | None:
     context = {
         "link": link,
         "topic": topic,
+        "status": STATUS_FINDERS[0](topic.account_of) if topic and topic.account_of else None,
         "address": row.address,
         "public_url": settings.PUBLIC_URL,
         "notice": _NOTICES.get(row.subject_id, "the way you sign in was changed"),

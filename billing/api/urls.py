@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import accounts, budgets, downloads, invoices, payments, prices, usage
+from billing.api import accounts, budgets, downloads, invoices, payments, prices, status, usage
 
 urlpatterns: list[URLPattern] = [
     path("usage", usage.UsageView.as_view()),
@@ -22,5 +22,6 @@ urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>/xml", downloads.InvoiceXmlView.as_view()),
     path("usage/export.csv", downloads.UsageCsvView.as_view()),
     path("usage/focus.csv", downloads.UsageFocusView.as_view()),
+    path("status", status.StatusView.as_view()),
     path("prices", prices.PricesView.as_view()),
 ]

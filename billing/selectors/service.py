@@ -15,6 +15,7 @@ from billing.pricing.changes import PriceChange
 from billing.pricing.descriptions import PriceRule, describe_prices
 from billing.pricing.estimates import CurrentPrices
 from billing.pricing.schedule import PriceSchedule
+from billing.pricing.status import name_support
 from billing.pricing.timeline import NEVER, PlanSpan
 from billing.selectors.sizes import load_size_names
 from billing.selectors.terms import load_timelines
@@ -48,6 +49,12 @@ class PublicOffer:
 def find_rules() -> ServiceRules | None:
     """Return the service rules, or None while they are off. One query."""
     return ServiceRules.objects.first()
+
+
+def find_support() -> str:
+    """Return whom a customer can ask. One query."""
+    rules = find_rules()
+    return name_support(rules.support_email if rules else "")
 
 
 def get_public_offer() -> PublicOffer:

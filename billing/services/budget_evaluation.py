@@ -138,4 +138,5 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
         return None
     page = "/budget/question" if row.action == BudgetAction.ASK else "/budget"
     details = {"threshold": row.rule, "budget": row.budget, **_format_amounts(row.budget)}
-    return mail.MailTopic(row.organization.name, f"{page}?organization={row.organization_id}", details)
+    path = f"{page}?organization={row.organization_id}"
+    return mail.MailTopic(row.organization.name, path, details, account_of=row.organization_id)

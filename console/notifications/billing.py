@@ -9,13 +9,16 @@ from django.urls import reverse
 from django.utils import timezone
 
 from billing.pricing.money import format_money
-from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.budgets import find_budget, list_open_questions
 from billing.selectors.invoices import list_news
 from billing.selectors.price_changes import list_increases
+from billing.selectors.service import find_rules
+from billing.selectors.status import get_status
 from console.navigation import organization_url
 from console.notifications.notification import SHOWN_FOR, Notification
+from provisioning.selectors.cases import find_step_time
 from tenants.actor import Actor
+from tenants.db_time import database_now
 from tenants.roles import Permission
 
 
@@ -58,15 +61,17 @@ def price_increases(actor: Actor) -> Iterator[Notification]:
         yield Notification(f"prices/{change.after.id}/{at:%Y%m%d}", title, "waits", url, detail)
 
 
-def arrears(actor: Actor) -> Iterator[Notification]:
+def account_status(actor: Actor) -> Iterator[Notification]:
     """Say what every page says to every member. Only those who may open the page *Payment* get its link."""
-    if (notice := load_arrears_notice(actor.organization)) and not notice.lacks_details:
-        url = organization_url(actor, "billing_payment") if Permission.BILLING_READ in actor.permissions else ""
-        mark, verb = ("stops", "cannot") if notice.is_restricted else ("waits", "will not be able to")
-        detail = f"This organization {verb} {notice.barred} until the invoice is paid. {notice.outlook}"
-        if actor.is_suspended_for_debt:
-            detail = "This organization is suspended until the invoice is paid."
-        yield Notification(f"arrears/{notice.restricted_from}/{mark}", "An invoice is overdue", mark, url, detail)
+    status = get_status(actor)
+    if status.is_good:
+        return
+    may_pay = status.debt and Permission.BILLING_READ in actor.permissions
+    url = organization_url(actor, "billing_payment") if may_pay else ""
+    # Each stage is news. So is the same stage in a later month, when its debt is another one.
+    step = status.next_step
+    key = f"status/{status.state}/{status.debt}/{step and step.kind}/{step and step.at and f'{step.at:%Y%m}'}"
+    yield Notification(key, status.title, status.mark, url, status.message)
 
 
 def describe_new_terms(actor: Actor, rules: Any) -> Notification:
@@ -81,4 +86,7 @@ def describe_unused(_actor: Actor, case: Any) -> Notification:
     fate, remedy = ("deleted", "Resume") if case.has_suspended else ("suspended", "Use")
     title = f"The unused cluster “{case.cluster}” will be {fate}"
     url = reverse("console:cluster", args=[case.cluster_id])
-    return Notification(f"unused/{case.pk}/{case.stage}", title, "waits", url, f"{remedy} it to keep it.")
+    detail = f"{remedy} it to keep it."
+    if (rules := find_rules()) and (at := find_step_time(case, rules, database_now())):
+        detail = f"That does not happen before {at.day} {at:%B %Y}. {detail}"
+    return Notification(f"unused/{case.pk}/{case.stage}", title, "waits", url, detail)

@@ -153,7 +153,7 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_failed_backups, Permission.CLUSTERS_READ),
     (_pending_maintenance, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),
-    (billing.arrears, Permission.ORGANIZATION_READ),
+    (billing.account_status, Permission.ORGANIZATION_READ),
     (billing.fired_thresholds, Permission.BILLING_READ),
     (billing.price_increases, Permission.BILLING_READ),
     (billing.new_invoices, Permission.BILLING_READ),

@@ -17,6 +17,7 @@ from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
 from billing.pricing.money import format_money
+from billing.pricing.status import AccountStatus
 from common.errors import ControlPlaneError
 from console import buttons
 from console.assets import icon_shapes
@@ -223,6 +224,15 @@ def second_time(context: template.Context, moment: datetime) -> SafeString:
 def minute_time(context: template.Context, moment: datetime) -> SafeString:
     """Render a time in the reader's zone, to the minute."""
     return _time_element(context, moment, moment.replace(second=0, microsecond=0))
+
+
+@register.simple_tag(takes_context=True)
+def account_status(context: template.Context, status: AccountStatus) -> SafeString:
+    """Render an account's status, with its dates in the reader's zone."""
+    dates = [minute_time(context, step.at) for step in status.steps if step.at]
+    # No sentence and no address has this character.
+    texts = status.describe(*"\0" * len(dates)).split("\0")
+    return format_html_join("", "{}{}", zip(texts, [*dates, ""], strict=True))
 
 
 def _zone_of(context: template.Context) -> tzinfo:

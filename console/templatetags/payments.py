@@ -10,6 +10,7 @@ from django.utils.safestring import SafeString
 
 from billing.enums import DisputeStatus, PaymentMethod, PaymentOutcome
 from billing.pricing.declines import TEST_MODE
+from billing.selectors.service import find_support
 
 register = template.Library()
 
@@ -30,7 +31,7 @@ _DECLINES = {
     "canceled": "The charge was cancelled.",
     "expired_card": "The card has expired.",
     "insufficient_funds": "The card has insufficient funds.",
-    "amount_too_large": "The amount is too large for a card. Ask an operator about a bank transfer.",
+    "amount_too_large": "The amount is too large for a card. Ask {support} about a bank transfer.",
 }
 
 
@@ -63,5 +64,6 @@ def explain_payment(payment: Any) -> str:
     if payment.reverses or not has_failed:
         return str(payment.reference)
     if payment.amount < 0:
-        return "Ask an operator for a bank transfer."
-    return _DECLINES.get(payment.public_failure_code, "The card was declined.")
+        return f"Ask {find_support()} for a bank transfer."
+    reason = _DECLINES.get(payment.public_failure_code, "The card was declined.")
+    return reason.format(support=find_support()) if "{support}" in reason else reason

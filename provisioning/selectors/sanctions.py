@@ -79,7 +79,8 @@ def query_unused(actor: Actor) -> QuerySet[SanctionCase]:
         created_at__gt=OuterRef("created_at"),
     )
     cases = SanctionCase.objects.for_actor(actor).filter(~Exists(answers), cluster__isnull=False, hold_reason="")
-    return cases.exclude(cluster__lifecycle=Lifecycle.DELETED).select_related("cluster").only("stage", "cluster__name")
+    shown = ("stage", "hold_reason", "waits_for", "notice_key", "noticed_at", "wait", "cluster__name")
+    return cases.exclude(cluster__lifecycle=Lifecycle.DELETED).select_related("cluster").only(*shown)
 
 
 def _list_unguarded() -> list[str]:

@@ -33,11 +33,6 @@ def find_closure(subject: Organization | User) -> Closure | None:
     return Closure.objects.filter(is_its).first()
 
 
-def has_purge_begun(organization_id: UUID) -> bool:
-    """Return whether an organization's closure can no longer be undone."""
-    return Closure.objects.filter(organization=organization_id).exclude(state=ClosureState.SCHEDULED).exists()
-
-
 def presented_closure(closure_id: UUID) -> Closure:
     """Return a closure to the holder of its link, who may have no account left. Raises `NotFound`."""
     scope(presented=str(closure_id))
@@ -121,4 +116,4 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
     if (closure := Closure.objects.filter(pk=queued.subject_id).first()) is None:
         return None
     name = closure.organization.name if closure.organization else queued.address
-    return mail.MailTopic(name, closure.report_path, {"closure": closure})
+    return mail.MailTopic(name, closure.report_path, {"closure": closure}, account_of=closure.organization_id)

@@ -11,8 +11,9 @@ from billing.documents.einvoice import write_xml
 from billing.documents.pdf import write_pdf
 from billing.errors import InArrears
 from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageSpan
-from billing.selectors.arrears import load_arrears_notice, refuse_if_in_arrears
+from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.holds import select_for_operators
+from billing.selectors.status import refuse_if_in_arrears
 from billing.selectors.tax_sources import list_advice
 from billing.services.invoicing import corrections, invoices, vat_checks
 from billing.services.invoicing.invoices import finalize_invoices, run_invoices
@@ -134,14 +135,15 @@ def test_a_held_draft_delays_nothing_else_and_can_be_waived(monkeypatch, site):
 def test_withholding_details_ends_like_not_paying(alice, browser, settings):
     settings.STRIPE, draft, now = {}, make_draft(alice.organization), database_now()
     holds_of(draft)
-    assert "From 1 January 2027 at 06:00 UTC" in render_mails("invoice_held")[0].body
     Invoice.objects.update(details_due_at=now + DAY)
+    assert f"a restriction, not before {now + DAY:%-d %B %Y at %H:%M} UTC" in render_mails("invoice_held")[0].body
     refuse_if_in_arrears(draft.organization_id)
     assert not select_for_operators(Invoice.objects.all())
 
     Invoice.objects.update(details_due_at=now - DAY)
     with pytest.raises(InArrears, match="billing details"):
         refuse_if_in_arrears(draft.organization_id)
+    assert "It cannot create clusters" in render_mails("invoice_held")[0].body
     assert "It cannot create clusters" in browser(alice).get(reverse("console:members")).text
     assert select_for_operators(Invoice.objects.all())
     corrections.extend_review(actor=SYSTEM, invoice_id=draft.pk, days=1, now=now)

@@ -12,6 +12,7 @@ from billing.services.accounts import change_details
 from provisioning.domain.spec import ObservedActivity
 from provisioning.services import buying
 from tests.billing.invoice_rows import ADDRESS
+from tests.service import letters
 from tests.service.ledger import Ledger, bounds_of
 from tests.service.market import DAY, START, MailServer, actor_of
 
@@ -39,6 +40,8 @@ class Customer:
         self.run = self.stopped_at = None
         self.stops = 0
         self.is_reachable = True
+        # The date that its newest mail has named for each step.
+        self.promises = {}
         self.prepare()
         self.cluster = market.create(self.person, self.size)
         self.disk = self.ledger.open("disk", market.now)
@@ -72,6 +75,16 @@ class Customer:
         is_in_time = any(at + days * DAY <= self.market.now for at in times)
         assert is_in_time or not self.is_reachable, f"{self} had no {days} days' notice that it {words}."
 
+    def read(self, mail):
+        if mail.to == [self.person.user.email] and f"“{self}”" in f"{mail.subject} {mail.body}":
+            letters.check_claims(mail, self.key)
+            self.promises |= letters.read_steps(mail.body)
+
+    def require_promised_date(self, step):
+        """A step keeps the date that the newest mail has named."""
+        if self.is_reachable:
+            assert self.promises[step] <= self.market.now, f"{self} was promised {self.promises}."
+
     def start_instances(self, number):
         self.market.start_instances(self.cluster, number)
         self.ledger.starts.append((self.market.now, number))
@@ -84,6 +97,7 @@ class Customer:
         elif self.run and not runs:
             assert self.may_be_stopped(), f"{self} was stopped in good standing on {self.market.now}."
             self.require_notice("will be suspended", 2 * self.notice_days)
+            self.require_promised_date("suspension")
             self.stopped_at = self.stopped_at or self.market.now
             self.run.until = self.market.now
             self.run = None
@@ -199,6 +213,9 @@ class FreeUser(Customer):
 
     def may_be_stopped(self):
         return self.market.now >= self.used_at + LEAST_TIME_UNUSED
+
+    def require_promised_date(self, step):
+        """The steps against an unused cluster are no part of the account's status."""
 
 
 class FreeLeaver(FreeUser):

@@ -81,6 +81,8 @@ class MailServer(locmem.EmailBackend):
 
     is_down = False
     replies = {}
+    # Each gets a mail at the moment of its delivery.
+    readers = ()
 
     def send_messages(self, messages):
         (address,) = messages[0].to
@@ -89,6 +91,8 @@ class MailServer(locmem.EmailBackend):
             raise ConnectionRefusedError
         if address in self.replies:
             raise SMTPRecipientsRefused({address: self.replies[address]})
+        for read in self.readers:
+            read(messages[0])
         return super().send_messages(messages)
 
 

@@ -369,7 +369,7 @@ def test_nothing_promises_a_return_once_the_purge_has_begun(market, ada, orders,
     market.run_until(ada, "closed")
 
     text = text_of(browser(ada), "/payment")
-    assert "paying does not bring that back" in text
+    assert "Paying does not bring the data back" in text
     assert "lifts that" not in text
     pay_by_new_card(market, ada)
     market.tick(600)
@@ -492,7 +492,7 @@ def test_instances_beyond_the_allowance_need_a_card_within_days(market, browser)
     market.run_until(person, "suspended")
 
     assert market.now < started_at + 6 * DAY
-    assert "its plan</a> requires" in text_of(browser(person), "/payment")
+    assert "the approval that its plan requires" in text_of(browser(person), "/payment")
     market.pass_days(35)
     assert stage() == "suspended"
     pay_by_new_card(market, person)

@@ -31,7 +31,10 @@ OUTAGE_DAYS = 5
 
 
 class Year:
-    """The clock process runs on every `step_days`th day. Mail and Stripe each have one outage."""
+    """The clock process runs on every `step_days`th day. Mail and Stripe each have one outage.
+
+    Each customer checks each of its mails against the state in which it is sent.
+    """
 
     def __init__(self, market, seed, *, customers, days, step_days):
         self.market, self.random, self.days, self.step_days = market, Random(seed), days, step_days
@@ -44,6 +47,10 @@ class Year:
     def watch(self):
         for customer in self.customers:
             customer.watch()
+
+    def read(self, mail):
+        for customer in self.customers:
+            customer.read(mail)
 
     def run(self, tidy):
         for day in range(0, self.days, self.step_days):
@@ -93,11 +100,13 @@ class Year:
                 assert customer.may_be_stopped(), f"{customer} was closed in good standing."
                 assert customer.disk.until - DAY + (21 + 7) * DAY <= self.market.now, customer
                 customer.require_notice("will be closed", 7)
+                customer.require_promised_date("closure")
             if customer.cluster.pk in deletions and customer.disk.until == NEVER:
                 assert customer.may_be_stopped(), f"{customer} lost its cluster in good standing."
                 assert customer.cluster.backups.filter(state="completed").exclude(verified_at=None).exists()
                 assert customer.stopped_at + (21 + 7) * DAY <= self.market.now, customer
                 customer.require_notice("will be deleted", 7)
+                customer.require_promised_date("deletion of the clusters")
                 customer.disk.until = deletions[customer.cluster.pk]
         self.purged = purged
 
@@ -152,6 +161,7 @@ def simulate(lasting_region, bank, shared_database, monkeypatch):
 
     def run(seed, **scale):
         year = Year(Market(lasting_region, bank), seed, **scale)
+        monkeypatch.setattr(MailServer, "readers", [year.read])
         year.run(tidy)
         return year
 

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
-from billing.enums import PaymentKind, PaymentMethod, PaymentOutcome
+from billing.enums import TOO_SMALL, PaymentKind, PaymentMethod, PaymentOutcome
 from billing.models import Payer, Payment
 from billing.pricing.declines import is_final_decline
 from billing.providers.base import AMOUNT_TOO_SMALL, UNKNOWN_ACCOUNT, CardPayment, PaymentProvider
@@ -26,7 +26,7 @@ from billing.selectors.charges import (
     plan_next_attempt,
 )
 from billing.services.collecting.payment_mails import queue_payment_mails
-from billing.services.collecting.payments import TOO_SMALL, build_payment, describe_payment, save_payment
+from billing.services.collecting.payments import build_payment, describe_payment, save_payment
 from billing.services.collecting.receivables import build_reversals, save_automatic_payments
 from billing.services.invoicing.numbers import lock_invoices
 from tenants import audit

@@ -6,7 +6,6 @@ from uuid import UUID
 
 from billing.models import Invoice
 from billing.pricing.money import format_money
-from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.balances import query_unpaid
 from billing.selectors.recipients import list_warned
 from tenants import mail
@@ -29,9 +28,6 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
     invoice = query_unpaid().select_related("organization", "receivable").filter(pk=UUID(queued.subject_id)).first()
     if invoice is None:
         return None
-    details = {
-        "invoice": invoice,
-        "notice": load_arrears_notice(invoice.organization_id),
-        "outstanding": format_money(invoice.balance, invoice.currency),
-    }
-    return mail.MailTopic(invoice.number, f"/payment?organization={invoice.organization_id}", details)
+    details = {"invoice": invoice, "outstanding": format_money(invoice.balance, invoice.currency)}
+    path = f"/payment?organization={invoice.organization_id}"
+    return mail.MailTopic(invoice.number, path, details, account_of=invoice.organization_id)

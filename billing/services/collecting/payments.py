@@ -22,7 +22,6 @@ from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
 
-TOO_SMALL = "Too small to charge"
 # Time for the credit note that belongs to a refund, before the invoice's recipients are warned.
 REOPENED_GRACE = timedelta(days=3)
 

@@ -11,18 +11,17 @@ from django.db import transaction
 from django.db.models import QuerySet
 from django.db.models.functions import Now, TruncDate
 
-from billing.enums import PaymentMethod
+from billing.enums import GIVEN_UP, TOO_SMALL, PaymentMethod
 from billing.models import BillingAccount, Invoice, Payer, Payment, Receivable
 from billing.providers import has_provider, load_provider
 from billing.selectors.balances import query_balances, query_unpaid
 from billing.selectors.charges import has_pending_charge
-from billing.services.collecting.payments import TOO_SMALL, build_payment, describe_payment, find_overdue_time
+from billing.services.collecting.payments import build_payment, describe_payment, find_overdue_time
 from billing.services.invoicing.numbers import lock_invoices, try_lock_invoices
 from tenants import audit
 from tenants.actor import SYSTEM
 
 BATCH = 500
-GIVEN_UP = "Closed without payment"
 
 
 def query_new() -> QuerySet[Invoice]:

@@ -11,7 +11,6 @@ from django.urls import reverse
 
 from billing.models import Invoice
 from billing.pricing.holds import HoldReason
-from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.recipients import load_recipients
 from billing.selectors.tax_sources import advise_on_unset_sources
@@ -62,8 +61,8 @@ def _find_draft(queued: OutgoingMail) -> mail.MailTopic | None:
     draft = Invoice.objects.select_related("organization").filter(WAITS_FOR_BUYER, pk=UUID(queued.subject_id)).first()
     if draft is None:
         return None
-    details = {"invoice": draft, "notice": load_arrears_notice(draft.organization_id)}
-    return mail.MailTopic(f"{draft.month:%B %Y}", f"/invoices/{draft.pk}", details)
+    path = f"/invoices/{draft.pk}"
+    return mail.MailTopic(f"{draft.month:%B %Y}", path, {"invoice": draft}, account_of=draft.organization_id)
 
 
 def _find_month(queued: OutgoingMail) -> mail.MailTopic | None:

@@ -61,7 +61,8 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic:
     account = find_account(invoice.organization_id)
     needs_file = queued.address.lower() in map(str.lower, [account.email, *account.cc_emails])
     write_attachment = partial(_write_attachment, invoice, queued.created_at) if needs_file else None
-    return mail.MailTopic(invoice.number, f"/invoices/{invoice.pk}", details, write_attachment)
+    path = f"/invoices/{invoice.pk}"
+    return mail.MailTopic(invoice.number, path, details, write_attachment, account_of=invoice.organization_id)
 
 
 @lru_cache(maxsize=1)

@@ -12,25 +12,24 @@ from dataclasses import replace
 from typing import Any
 from uuid import UUID
 
-from django.db import connection
-
 from billing.entitlements import plan_of
 from billing.enums import Meter, PlanRequirement
-from billing.errors import ApprovalRequired, CardRequired, InArrears, TermsNotAccepted
+from billing.errors import ApprovalRequired, CardRequired, TermsNotAccepted
 from billing.models import Payer, Plan, ServiceRules
 from billing.pricing.estimates import CurrentPrices, Footprint
 from billing.pricing.periods import Period
 from billing.providers import has_provider
 from billing.selectors.accounts import find_account
-from billing.selectors.arrears import refuse_if_in_arrears
 from billing.selectors.prices import load_current_prices
 from billing.selectors.service import find_acceptance, find_rules, is_approved
 from billing.selectors.statements import compute_statements
+from billing.selectors.status import refuse_for_debt, refuse_if_in_arrears
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.sizing import CEILINGS, GROWTH_ACTOR
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
 from provisioning.policy.kinds import declaration_of
+from provisioning.selectors.cases import is_barred_by_owner
 from provisioning.selectors.costs import footprint_of, highest_footprint_of, load_footprint, load_standing_footprints
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
@@ -46,11 +45,8 @@ def require_good_standing(organization_id: UUID, rules: ServiceRules, plan: Plan
         InArrears, ApprovalRequired, CardRequired, TermsNotAccepted.
     """
     refuse_if_in_arrears(organization_id)
-    if _has_owner_with_debt(organization_id) and not is_approved(organization_id):
-        raise InArrears(
-            "Another organization of the same owner has an unpaid invoice, so this one cannot raise its costs. Its "
-            f"clusters keep working. The owner can pay that invoice, or write to {rules.support_email}."
-        )
+    if is_barred_by_owner(organization_id):
+        raise refuse_for_debt(organization_id)
     require_plan_conditions(organization_id, rules, plan)
 
 
@@ -156,9 +152,3 @@ def _keeps_more_backups(changes: Mapping[str, Sequence[Any]]) -> bool:
     if new_hours and not 0 < old_hours < new_hours:
         return True
     return any(changes[name][1] > changes[name][0] for name in ("archive_days", "backups_kept") if name in changes)
-
-
-def _has_owner_with_debt(organization_id: UUID) -> bool:
-    with connection.cursor() as cursor:
-        cursor.execute("SELECT provisioning_owner_has_debt(%s)", [organization_id])
-        return bool(cursor.fetchone()[0])

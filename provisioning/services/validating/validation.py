@@ -12,7 +12,7 @@ from django.conf import settings
 from django.db.models import Count, Max, Model, Q
 
 from billing import entitlements
-from billing.selectors.arrears import refuse_if_in_arrears
+from billing.selectors.status import refuse_if_in_arrears
 from common.errors import NotFound
 from provisioning import executor, forecast, policy
 from provisioning import selectors as read

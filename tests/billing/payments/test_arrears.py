@@ -49,7 +49,7 @@ def test_the_warning_comes_the_day_after_the_due_date_and_states_the_time(alice,
     deadline = Receivable.objects.get().restricted_from
     assert (deadline - database_now()).days == 13
     (mail,) = render_mails("invoice_overdue")
-    assert f"still unpaid on {deadline.day} {deadline:%B %Y at %H:%M} UTC" in mail.body
+    assert f"a restriction, not before {deadline.day} {deadline:%B %Y at %H:%M} UTC" in mail.body
     assert "Pay the invoice" in text_of(browser(alice), page("clusters"))
     assert "a member with the billing role can pay" in text_of(browser(bob), page("members"))
     assert "overdue" not in text_of(browser(charlie), page("clusters"))

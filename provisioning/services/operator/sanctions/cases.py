@@ -9,25 +9,24 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
-from typing import Any
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import Q, QuerySet
+from django.db.models import Q
 from django.db.models.functions import Coalesce, Now
 
-from billing.enums import DisputeStatus, PaymentMethod, PaymentOutcome
+from billing.enums import DisputeStatus, PaymentOutcome
 from billing.models import NumberSeries, Payer, Payment, ServiceRules
-from billing.selectors.arrears import is_in_arrears, query_debtors
+from billing.selectors.arrears import query_debtors
 from billing.selectors.service import find_rules
 from billing.selectors.uncovered import is_uncovered, list_uncovered
 from billing.services.collecting.collection import SETUP_WATCH, compare_now
-from billing.services.collecting.payments import TOO_SMALL
-from billing.services.collecting.receivables import GIVEN_UP, write_off_overdue
+from billing.services.collecting.receivables import write_off_overdue
 from billing.services.invoicing.holds import review_holds
 from common.errors import ControlPlaneError
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import CaseStage, ClusterUse, SanctionCase
+from provisioning.selectors.cases import choose_wait, is_overdue, query_given_up
 from provisioning.services import stale_database
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.operator.sanctions import measures, notices, use
@@ -38,7 +37,6 @@ from tenants.db_time import database_now
 from tenants.models import Closure, Membership
 from tenants.periodic import claim_each, isolating
 from tenants.roles import Role
-from tenants.services.closures import undo_window
 
 BATCH = 100
 # Also how long a crashed or failed step waits.
@@ -48,8 +46,6 @@ _LONG_WAIT = timedelta(hours=1)
 _SLOW_RETRY_INTERVAL = timedelta(minutes=10)
 CHECK_INTERVAL = timedelta(days=1)
 _STAGES = list(CaseStage)
-# Nothing else limits how fast the charges of an organization without a card grow.
-_UNCOVERED_NOTICE = timedelta(days=1)
 
 _PAYING = "A member is on the payment provider’s page."
 _FINISHING = "A restore or an upgrade has to finish first."
@@ -75,7 +71,7 @@ def review_debts() -> None:
         for organization_id in cases.values_list("organization", flat=True):
             review_holds(organization_id=organization_id, now=database_now())
     debtors = set(query_debtors()) if find_rules() else set()
-    for found in cases.exclude(organization__in=debtors).exclude(organization__in=_query_given_up()):
+    for found in cases.exclude(organization__in=debtors).exclude(organization__in=query_given_up()):
         with _isolating(found), _locking(found) as case:
             if case and not _has_cause(case, find_rules(), database_now()):
                 _end(case)
@@ -95,10 +91,6 @@ def _open_debts(organization_ids: Collection[UUID]) -> None:
         SanctionCase.objects.get_or_create(
             organization_id=owner.organization_id, cluster=None, defaults={"owner_id": owner.user_id}
         )
-
-
-def _query_given_up() -> QuerySet[Any]:
-    return Payment.objects.filter(method=PaymentMethod.WRITE_OFF, reference=GIVEN_UP).values("organization")
 
 
 def review_clusters() -> None:
@@ -208,21 +200,7 @@ def _has_cause(case: SanctionCase, rules: ServiceRules | None, now: datetime) ->
         if case.stage == CaseStage.DELETED:
             return case.noticed_at is None and case.cluster.lifecycle == Lifecycle.DELETED
         return case.cluster.lifecycle != Lifecycle.DELETED and use.is_unused(case.cluster, rules, now)
-    return _is_overdue(case) or is_uncovered(case.organization_id, now)
-
-
-def _is_overdue(case: SanctionCase) -> bool:
-    """Return whether the time to pay has ended. Writing off a suspended organization's debt does not pay it."""
-    if is_in_arrears(case.organization_id):
-        return True
-    if not case.has_suspended:
-        return False
-    payments = Payment.objects.for_organization(case.organization_id).filter(
-        outcome=PaymentOutcome.SUCCEEDED, created_at__gte=case.created_at
-    )
-    last = payments.exclude(reference=TOO_SMALL).order_by("created_at").last()
-    is_written_off = last is not None and last.method == PaymentMethod.WRITE_OFF and last.amount > 0
-    return is_written_off or _query_given_up().filter(organization=case.organization_id).exists()
+    return is_overdue(case) or is_uncovered(case.organization_id, now)
 
 
 def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) -> str:
@@ -262,7 +240,7 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
 
 def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
     stage = _STAGES[_STAGES.index(CaseStage(case.stage)) + 1]
-    if case.has_suspended and not case.cluster_id and not _is_overdue(case):
+    if case.has_suspended and not case.cluster_id and not is_overdue(case):
         measures.interrupt_backups(case)
         return _NOT_DUE
     if stage is CaseStage.SUSPENDED:
@@ -301,27 +279,13 @@ def _void_notice(case: SanctionCase) -> None:
 
 
 def _enter(case: SanctionCase, stage: CaseStage, rules: ServiceRules, now: datetime) -> None:
-    case.wait = _choose_wait(case, stage, rules)
+    case.wait = choose_wait(case, stage, rules)
     case.stage = stage
     case.due_at = now + RETRY_INTERVAL
     if stage is not CaseStage.CLOSED:
         notices.send(case)
     changes = {"cause": (None, case.kind), "step": (None, stage.label)}
     audit.record(RULES, action="case.advanced", target=case.cluster or case.organization, changes=changes)
-
-
-def _choose_wait(case: SanctionCase, stage: CaseStage, rules: ServiceRules) -> timedelta:
-    notice = timedelta(days=rules.notice_days)
-    if stage is CaseStage.CLOSED or (stage is CaseStage.DELETED and case.cluster_id):
-        return timedelta(0)
-    if stage in (CaseStage.SUSPENDED, CaseStage.DELETED):
-        return timedelta(days=rules.return_days)
-    if stage is CaseStage.CLOSING:
-        return max(notice, undo_window())
-    if not case.cluster_id and not _is_overdue(case):
-        notice = _UNCOVERED_NOTICE
-    # The first notice has named the day of the suspension.
-    return max(notice, case.wait) if stage is CaseStage.WARNED else notice
 
 
 def _give_up(case: SanctionCase, rules: ServiceRules, now: datetime) -> None:

@@ -9,15 +9,15 @@ from uuid import UUID
 
 from django.conf import settings
 
-from billing.models import Invoice
+from billing.models import Invoice, ServiceRules
 from billing.pricing.money import format_money
-from billing.selectors.arrears import is_in_arrears
 from billing.selectors.balances import query_unpaid
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.recipients import list_warned
 from billing.selectors.service import find_rules
 from billing.selectors.uncovered import is_uncovered
 from provisioning.models import CaseStage, SanctionCase
+from provisioning.selectors.cases import find_step_time, is_overdue
 from tenants import mail
 from tenants.db_time import database_now
 from tenants.models import MailKind, Membership, Organization, OutgoingMail
@@ -97,23 +97,29 @@ def _find_case(queued: OutgoingMail) -> mail.MailTopic | None:
     case = cases.filter(notice_key=queued.subject_id).first()
     if case is None or (rules := find_rules()) is None:
         return None
-    # The first notice names the day of the suspension, which a second one precedes.
-    wait = 2 * case.wait if case.stage == CaseStage.ANNOUNCED else case.wait
-    details: dict[str, object] = {"case": case, "rules": rules, "until": database_now() + wait}
     if case.cluster:
         path = f"/backups?organization={case.organization_id}"
         if case.stage != CaseStage.DELETED:
             path = f"/clusters/{case.cluster_id}"
-        return mail.MailTopic(case.cluster.name, path, details)
-    unpaid = query_unpaid().filter(organization=case.organization_id).order_by("due_on")
-    details["is_uncovered"] = not is_in_arrears(case.organization_id) and is_uncovered(
-        case.organization_id, database_now()
-    )
-    details["unpaid"] = [(row, format_money(row.balance, row.currency)) for row in unpaid]
-    details["drafts"] = Invoice.objects.for_organization(case.organization_id).filter(WAITS_FOR_BUYER).order_by("month")
-    return mail.MailTopic(case.organization.name, f"/payment?organization={case.organization_id}", details)
+        details = {"case": case, "rules": rules, "until": find_step_time(case, rules, database_now())}
+        return mail.MailTopic(case.cluster.name, path, details, account_of=case.organization_id)
+    return _describe_debt(case, rules)
+
+
+def _describe_debt(case: SanctionCase, rules: ServiceRules) -> mail.MailTopic | None:
+    key = case.organization_id
+    # The debt may have been settled since the notice was queued, and the case then ends within a minute.
+    if not (rules.suspends_debtors and (is_overdue(case) or is_uncovered(key, database_now()))):
+        return None
+    unpaid = query_unpaid().filter(organization=key).order_by("due_on")
+    details = {
+        "case": case,
+        "unpaid": [(row, format_money(row.balance, row.currency)) for row in unpaid],
+        "drafts": Invoice.objects.for_organization(key).filter(WAITS_FOR_BUYER).order_by("month"),
+    }
+    return mail.MailTopic(case.organization.name, f"/payment?organization={key}", details, account_of=key)
 
 
 def _find_organization(queued: OutgoingMail) -> mail.MailTopic | None:
     row = Organization.objects.filter(pk=queued.subject_id, suspension_reason="", closes_at=None).first()
-    return mail.MailTopic(row.name, f"/clusters?organization={row.pk}") if row else None
+    return mail.MailTopic(row.name, f"/clusters?organization={row.pk}", account_of=row.pk) if row else None
