@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 import socket
 import ssl
@@ -51,17 +52,24 @@ class UserClient:
 
     def submit(self, path: str, **fields: str) -> bool:
         """Submit a form. Return True if it was accepted, and False if it was shown again with errors."""
+        return self.post_form(path, **_read_preview_id(self.page(path)) | fields)
+
+    def confirm(self, path: str, **fields: str) -> bool:
+        """Submit a form whose answer is a preview, and then confirm that. Return as `submit` does."""
         self.page(path)
-        return self.post_form(path, **fields)
+        return self.post_form(path, **fields | _read_preview_id(self._post(path, fields).text))
 
     def post_form(self, path: str, **fields: str) -> bool:
         """Submit a form of an earlier page to an address that has no page of its own. Return as `submit` does."""
+        return bool(self._post(path, fields).is_redirect)
+
+    def _post(self, path: str, fields: dict[str, str]) -> requests.Response:
         data = {**fields, "csrfmiddlewaretoken": self._csrf_token}
         response = self._session.post(
             f"{self.public_url}{path}", data=data, timeout=TIMEOUT_SECONDS, allow_redirects=False
         )
         _require(response, response.status_code < requests.codes.bad_request)
-        return bool(response.is_redirect)
+        return response
 
     def api(self, method: str, path: str, body: dict[str, Any] | None = None) -> Any:
         """Call the REST API with this session and return the decoded response.
@@ -133,6 +141,11 @@ def wait_for(
 def pause(waiting_since: float, min_seconds: float = MIN_PAUSE_SECONDS) -> None:
     """Sleep for a tenth of the time waited so far, so short waits end promptly and long ones poll rarely."""
     time.sleep(max(min((time.monotonic() - waiting_since) / 10, MAX_PAUSE_SECONDS), min_seconds))
+
+
+def _read_preview_id(page: str) -> dict[str, str]:
+    found = re.search(r'<input type="hidden" name="preview_id" value="([^"]*)"', page)
+    return {"preview_id": html.unescape(found[1])} if found else {}
 
 
 def _require(response: requests.Response, is_ok: bool) -> None:

@@ -21,6 +21,7 @@ They use real components, except for these fakes and patches, each with its reas
 - a busy S3 server, an unknown `PATH`, a disk that reports being full. Reason: tests must not break the real ones.
 - passwords hashed in one round, static files listed once and Helm's output cached, only in pytest's own process.
   Reason: speed.
+- one more warning in each preview (`architecture/test_previews.py`). Reason: most changes have none by themselves.
 - `for_organization` without its filter. Reason: row-level security alone must isolate organizations.
 - an engine call that fails the test. Reason: no engine may be contacted.
 - `EmailMessage.send`, `workqueue.notify_on_commit`, `schedules.back_up_cluster`, an engine's responses in `starting`,

@@ -7,6 +7,7 @@ the clients here start as `flowplane_app` with no tenant scope, as in the web pr
 from __future__ import annotations
 
 import gc
+import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -148,6 +149,12 @@ def web_role() -> Iterator[None]:
         set_role("flowplane_system", leaves_scope=True)
 
 
+def read_preview_id(page: str) -> str:
+    """Return the id of the preview that a page's button would apply, or ""."""
+    found = re.search(r'name="preview_id" value="([^"]*)"', page)
+    return found[1] if found else ""
+
+
 class WebClient(Client):
     """A browser, whose requests run as the web process's database role."""
 
@@ -155,6 +162,15 @@ class WebClient(Client):
         """Run the request under the web role."""
         with web_role():
             return super().request(**request)
+
+    def confirm(self, path: str, data: dict[str, Any] | None = None, **options: Any) -> Any:
+        """Submit a form. If the answer is a preview, confirm that, as a user does who has read it."""
+        response = self.post(path, data, **options)
+        if getattr(response, "redirect_chain", None) or response.streaming:
+            return response
+        if preview_id := read_preview_id(response.text):
+            return self.post(path, {**(data or {}), "preview_id": preview_id}, **options)
+        return response
 
 
 class RestClient(APIClient):

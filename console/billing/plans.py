@@ -16,6 +16,7 @@ from billing.selectors.sizes import load_size_names
 from billing.services.terms_of_service import accept_terms
 from console.forms.terms import TermsField
 from console.navigation import organization_url
+from console.previews import ShownPreview
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.services import buying
 from tenants.actor import Actor
@@ -53,17 +54,20 @@ def plan_change(request: HttpRequest, actor: Actor) -> HttpResponse:
     form = forms.Form(request.POST if is_post else None)
     if overview.must_accept:
         form.fields["terms_version"] = TermsField(overview.rules)
-    if form.is_valid():
-        quote = request.POST.get("quote", "")
-        if done := call_service(
-            form, partial(buying.change_plan, actor=actor, plan=slug, quote=quote, **form.cleaned_data)
-        ):
-            messages.success(request, f"Your plan is now {done.target.plan.name}.")
-            return redirect(organization_url(actor, "plan"))
     preview = buying.preview_plan(actor=actor, plan=slug)
+    shown = ShownPreview.of([slug, preview.quote, preview.monthly_after])
+
+    def change_as_shown() -> buying.PlanPreview:
+        shown.require(request)
+        return buying.change_plan(actor=actor, plan=slug, quote=preview.quote, **form.cleaned_data)
+
+    if form.is_valid() and (done := call_service(form, change_as_shown)):
+        messages.success(request, f"Your plan is now {done.target.plan.name}.")
+        return redirect(organization_url(actor, "plan"))
     context = {
         "form": form,
         "preview": preview,
+        "shown": shown,
         "differences": preview.prices.list_differences(load_size_names()),
         "refusal": buying.find_refusal(actor=actor, plan=slug),
     }

@@ -14,6 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from billing.documents.download import zip_response
 from common.errors import ControlPlaneError
+from console.previews import ShownPreview
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of, user_page
 from provisioning import selectors
 from provisioning.api.schemas.closures import ClosureSchema
@@ -47,7 +48,15 @@ def _close(request: HttpRequest, actor: Actor, kind: SubjectKind) -> HttpRespons
     close = partial(requests.close, actor=actor, kind=kind)
     form = ClosureForm(request.POST if request.method == "POST" else None)
     form.fields["typed_name"].label = f"Type “{subject.name}” to confirm"
-    if form.is_valid() and call_service(form, partial(close, **form.cleaned_data)) is not None:
+
+    def preview() -> ShownPreview:
+        return ShownPreview.of(subject.pk, close(is_dry_run=True))
+
+    def close_as_shown() -> object:
+        preview().require(request)
+        return close(**form.cleaned_data)
+
+    if form.is_valid() and call_service(form, close_as_shown) is not None:
         return redirect(request.get_full_path())
     context: dict[str, Any] = {"kind": kind, "form": form, "closure": find_closure(subject)}
     context["is_owner"] = kind == "account" or Permission.ORGANIZATION_CLOSE in actor.for_revoking().permissions
@@ -55,7 +64,7 @@ def _close(request: HttpRequest, actor: Actor, kind: SubjectKind) -> HttpRespons
         if kind == "organization":
             context["clusters"] = selectors.clusters_of(actor, Page(limit=MAX_LIMIT)).items
         try:
-            context["notes"] = close(is_dry_run=True)
+            context["shown"] = preview()
         except ControlPlaneError as error:
             context["refusal"] = error.message
     return render(request, "console/closing.html", context, status=status_of(form))

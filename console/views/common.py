@@ -11,6 +11,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from django.contrib import messages
 from django.contrib.auth.decorators import login_required
+from django.core.exceptions import NON_FIELD_ERRORS
 from django.forms import BaseForm
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect, render
@@ -19,7 +20,6 @@ from django.utils.cache import patch_cache_control
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console.context import VIEW_ACTOR_KEY
 from console.views.links import follow_link, follow_named
-from provisioning import services
 from provisioning.selectors.costs import SizeOffers, size_offers
 from tenants.actor import Actor
 from tenants.auth import actor_of, raise_unmet_requirement, take_slot
@@ -135,27 +135,14 @@ def call_and_redirect(
     return redirect(page, *args)
 
 
-def preview_change(change: Callable[..., Any], **arguments: Any) -> tuple[services.Preview | None, str]:
-    """Return the preview of a change, or the reason it would be rejected."""
-    try:
-        return services.preview(change, **arguments), ""
-    except NotFound:
-        raise
-    except ControlPlaneError as error:
-        return None, error.message
-
-
-def preview_end_of_sleep(request: HttpRequest, row: Any, change: Callable[[], Any]) -> services.Preview | None:
-    """Return the preview of a form's change if it ends the cluster's sleep, and the user has yet to agree to that."""
-    if not row.saves_by_sleep or "ends_sleep" in request.POST:
-        return None
-    preview, _ = preview_change(change)
-    return preview if preview and preview.ends_sleep else None
-
-
 def renew_generation(form: BaseForm, generation: int) -> None:
     """Update the generation of a rejected form, because the page now shows the user the latest state."""
     form.data = {**form.data.dict(), "generation": str(generation)} if isinstance(form.data, QueryDict) else form.data
+
+
+def has_field_errors(form: BaseForm) -> bool:
+    """Return whether a form's values are unusable, as opposed to refused as a whole."""
+    return bool(form.errors.keys() - {NON_FIELD_ERRORS})
 
 
 def status_of(form: BaseForm) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from http import HTTPStatus
 
 from django.contrib import messages
@@ -10,11 +11,13 @@ from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, InvalidRequest, StaleGeneration
+from console.previews import ShownPreview, read_shown_id
 from console.workflows.authors import add_authors
+from console.workflows.modelling.deployments import draw_files, render_deployed
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning import selectors
-from provisioning.workflows.contract import members_of
-from provisioning.workflows.undo import is_deployment, list_needed, undo_change
+from provisioning.workflows.contract import max_length, members_of
+from provisioning.workflows.undo import list_needed, undo_change
 from tenants.roles import Permission
 
 _LABELS = members_of("LoggedChangeQuery")["kind"]["labels"]
@@ -56,19 +59,32 @@ def show_change(page: ViewPage, key: int) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.WORKFLOWS_WRITE)
 def undo(page: ViewPage, key: int) -> HttpResponse:
-    """Preview the undo of a change, and run it."""
-    context = _read(page, key)
-    if context["may_undo"] and is_deployment(context["plan"]):
-        # Only the usual preview has the differences of the models and their warnings.
-        return redirect(context["undo_url"])
-    if page.request.method == "GET":
-        return page.render("changes/undo", context)
-    try:
-        undo_change(page.actor, page.cluster, str(key), preview_id=page.request.POST.get("preview_id", ""))
-    except (Conflict, InvalidRequest, StaleGeneration) as error:
-        return page.render("changes/undo", _read(page, key) | {"refusal": error.message}, HTTPStatus.CONFLICT)
-    messages.success(page.request, "The change was undone.")
-    return redirect(page.url("changes"))
+    """Show the dry run of the REST API's undo, and run that undo."""
+    run = partial(undo_change, page.actor, page.cluster, str(key))
+    refusal = ""
+    if page.request.method == "POST":
+        try:
+            undone = run(
+                preview_id=read_shown_id(page.request), note=" ".join(page.request.POST.get("note", "").split())
+            )
+        except (Conflict, InvalidRequest, StaleGeneration) as error:
+            refusal = error.message
+        else:
+            if "deployment" in undone:
+                return render_deployed(page, undone["deployment"] | {"staying_models": undone["staying_models"]})
+            messages.success(page.request, "The change was undone.")
+            return redirect(page.url("changes"))
+    context = _read(page, key) | {"refusal": refusal, "max_note_length": max_length("NewDeployment", "note")}
+    context["shown"] = ShownPreview.of_cluster(context["plan"])
+    if context["may_undo"]:
+        try:
+            context["undo"] = run(preview_id="", dry_run=True)
+        except Conflict as error:
+            context |= {"refusal": error.message, "may_undo": False}
+        else:
+            context["shown"] = ShownPreview.of_cluster(context["undo"])
+            draw_files(context["undo"].get("preview", {}).get("files", []))
+    return page.render("changes/undo", context, HTTPStatus.CONFLICT if refusal else HTTPStatus.OK)
 
 
 @require_http_methods(["GET", "POST"])
@@ -101,6 +117,6 @@ def _read(page: ViewPage, key: int) -> Json:
         "change": change,
         "plan": plan,
         "may_undo": not plan["refusal"] and set(list_needed(plan)) <= page.actor.permissions,
-        "undo_url": page.url("deploy", undo=key) if is_deployment(plan) else page.url("change_undo", key),
+        "undo_url": page.url("change_undo", key),
         "setting_url": page.url(SETTING_PAGES.get(change["kind"], "changes")),
     }

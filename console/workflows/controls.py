@@ -13,6 +13,7 @@ from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, InvalidRequest
+from console.previews import FIELD, ShownPreview
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.summaries import read_capacity
@@ -136,11 +137,12 @@ def remove(page: ViewPage, noun: str) -> HttpResponse:
         send, body, done = partial(page.change, "cancel_process_instances", name), {}, "cancelled"
     else:
         send, body, done = partial(page.change, "delete_messages"), {"name": name}, "deleted"
-    if preview_id := page.request.POST.get("preview_id"):
-        answer = send(body={**body, "preview_id": preview_id})
+    if page.request.POST.get(FIELD):
+        answer = send(body=body)
         return _finish(page, f"The engine has {done} {count_of(answer['count'], noun)}.")
     preview = send(body={**body, "dry_run": True})
-    return page.render("removal", {"name": name, "noun": noun, "preview": preview})
+    context = {"name": name, "noun": noun, "preview": preview, "shown": ShownPreview.of_cluster(preview)}
+    return page.render("removal", context)
 
 
 def _read_name(page: ViewPage) -> str:

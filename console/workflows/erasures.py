@@ -12,10 +12,11 @@ from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError
+from console.previews import FIELD, ShownPreview
 from console.views.common import status_of
 from console.workflows.controls import CountField
 from console.workflows.editing import read_etag
-from console.workflows.page import Json, ViewPage, read_key, view_page
+from console.workflows.page import Json, ViewPage, view_page
 from provisioning.domain.releases import Feature
 from provisioning.workflows.contract import max_length, members_of
 from tenants.roles import Permission
@@ -107,20 +108,21 @@ def erasure_new(page: ViewPage) -> HttpResponse:
     form = ErasureForm(
         sent if page.request.method == "POST" else None, initial={"instances": page.request.GET.get("instance")}
     )
-    preview: Json | None = None
+    context: Json = {"form": form, "can_keep_evaluations": page.can_use(Feature.KEPT_EVALUATIONS)}
     if form.is_valid():
         try:
-            if "confirmed" in sent:
-                consent = {"max_instances": read_key(sent["confirmed"]), "cancel_running": "cancel_running" in sent}
+            preview = page.change("start_erasure", body=form.cleaned_data | {"dry_run": True})
+            shown = ShownPreview.of([form.cleaned_data, preview["instance_count"]])
+            context |= {"preview": preview, "shown": shown}
+            if FIELD in sent:
+                shown.require(page.request)
+                consent = {"max_instances": preview["instance_count"], "cancel_running": "cancel_running" in sent}
                 if sent.get("keep_evaluations"):
                     consent["keep_evaluations"] = True
-                return redirect(
-                    page.url("erasure", page.change("start_erasure", body=form.cleaned_data | consent)["id"])
-                )
-            preview = page.change("start_erasure", body=form.cleaned_data | {"dry_run": True})
+                erasure_id = page.change("start_erasure", body=form.cleaned_data | consent)["id"]
+                return redirect(page.url("erasure", erasure_id))
         except ControlPlaneError as error:
             form.add_error(None, error.message)
-    context = {"form": form, "preview": preview, "can_keep_evaluations": page.can_use(Feature.KEPT_EVALUATIONS)}
     return page.render("erasure_new", context, status_of(form))
 
 

@@ -17,6 +17,7 @@ from django.urls import reverse
 from django.utils.safestring import SafeString
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
+from console.previews import FIELD, UNIDENTIFIED, read_shown_id
 from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from console.workflows.gaps import HistoryGaps
@@ -97,9 +98,24 @@ class ViewPage:
         return self.accept(answer)
 
     def change(
-        self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None, if_match: str | None = None
+        self,
+        operation: str,
+        name: object = "",
+        *,
+        body: Mapping[str, Any] | None = None,
+        if_match: str | None = None,
+        needs_preview: bool = True,
     ) -> Json:
-        """Run an operation of the view's contract, and return its response."""
+        """Run an operation of the view's contract, and return its response.
+
+        An operation that has a dry run is refused with `PreviewNotShown` unless the page has shown one. If the
+        cluster identifies its previews, it gets that id to check. Otherwise the caller checks a `ShownPreview`.
+        """
+        members = members_of(ROUTES[operation].body)
+        if needs_preview and "dry_run" in members and not (body or {}).get("dry_run"):
+            shown_id = read_shown_id(self.request)
+            if FIELD in members and shown_id != UNIDENTIFIED:
+                body = {**(body or {}), FIELD: shown_id}
         return workflows.change(self.actor, self.cluster, operation, name, body, if_match=if_match)
 
     def accept(self, answer: Json) -> Json:

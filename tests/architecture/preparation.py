@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
+from base64 import b64encode
 from typing import Any
+from urllib.parse import urlencode
 
 import pytest
 
@@ -10,10 +13,13 @@ from billing.models import Budget, Coupon
 from provisioning import selectors, services, workflows
 from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
+from provisioning.policy import format_instant
 from provisioning.services.closing.requests import close
 from tenants.models import IdentityProvider
+from tenants.services import device_codes
 from tenants.services.support_access import grant_access
 from tests.architecture.conftest import TenantResources
+from tests.architecture.forms import form_for
 from tests.architecture.routes import Route
 from tests.engine_releases import LATER_RELEASE
 from tests.factories import unique
@@ -72,9 +78,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             engine.deploy("orders")
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
         if "/changes/" in route.pattern:
-            # The console leads the undo of a deployment to the page that deploys.
-            needs_setting = action == "undo" and not route.is_api
-            change_id = engine.add_setting_change() if needs_setting else engine.add_change()
+            change_id = engine.add_change()
             ids |= dict.fromkeys(("change_id", "key"), change_id)
         if "/view/import" in route.pattern:
             prepare_step(engine, route.pattern.partition("/view/")[2])
@@ -126,6 +130,35 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids
+
+
+def fill_in_form(
+    acorns: TenantResources, route: Route, engine: ViewEngine, ids: dict[str, str]
+) -> tuple[str, dict[str, Any]]:
+    """Return the address and the valid form of a prepared page, without the id of any preview."""
+    cluster = Cluster.objects.get(pk=acorns.cluster.pk)
+    form: dict[str, Any] = {"generation": cluster.spec_generation, "typed_name": cluster.name}
+    query = {"as_of": format_instant(acorns.restorable_at)} if "/point-in-time/" in route.pattern else {}
+    if route.pattern.endswith("/view/start"):
+        query = {"definition": engine.deploy("orders")}
+    if route.pattern.endswith(("/release-timers", "/release-backlogs")):
+        query = {"process": "orders"}
+    if route.pattern.endswith("/saved-views"):
+        query = {"page": "jobs"}
+    if "/cluster-variables/" in route.pattern:
+        query = {"name": "orders"}
+    if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
+        query = {"name": "orders"}
+    if route.pattern.endswith("/view/deploy"):
+        form = {"name": "a.form", "content_base64": b64encode(json.dumps({"id": unique("a")}).encode()).decode()}
+    form |= {"revision": Budget.objects.get(organization=acorns.owner.organization).revision}
+    if route.pattern.startswith("/groups/"):
+        form |= {"add": acorns.owner.membership.pk}
+    form |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
+    if route.pattern == "/device":
+        form |= {"user_code": device_codes.start(scopes=(), source_address="")[1]}
+    form |= server_for(route, engine) | targets_for(route, ids) | form_for(route.pattern)
+    return route.address(ids) + (f"?{urlencode(query)}" if query else ""), form
 
 
 def targets_for(route: Route, ids: dict[str, str]) -> dict[str, Any]:

@@ -11,15 +11,20 @@ from typing import Any
 
 import pytest
 
-from billing.models import Budget
-from provisioning.models import Cluster
-from provisioning.policy import format_instant
 from tenants.models import AuditEvent
-from tenants.services import device_codes
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
-from tests.architecture.forms import FORMS, form_for
-from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for, targets_for
+from tests.architecture.forms import FORMS
+from tests.architecture.preparation import (
+    BODIES,
+    PAYING,
+    VERIFYING,
+    fill_in_form,
+    prepare_cluster,
+    ready,
+    server_for,
+    targets_for,
+)
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
 from tests.conftest import RestClient, WebClient, set_role
 from tests.factories import Person, make_invitation, make_person, sign_in_with_factor
@@ -138,33 +143,8 @@ def test_console_change_records_one_event(
         with subtests.test(route.pattern), rolled_back():
             ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
-            cluster = Cluster.objects.get(pk=ready.cluster.pk)
-            confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
-            query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
-            if route.pattern.endswith("/view/start"):
-                query = {"definition": view_engine.deploy("orders")}
-            if route.pattern.endswith(("/release-timers", "/release-backlogs")):
-                query = {"process": "orders"}
-            if route.pattern.endswith("/saved-views"):
-                query = {"page": "jobs"}
-            if "/cluster-variables/" in route.pattern:
-                query = {"name": "orders"}
-            if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
-                query = {"name": "orders"}
-                preview = client.get(route.address(ids), query).context.get("preview") or {}
-                confirmation = {"preview_id": preview.get("preview_id", "")}
-            if route.pattern.endswith("/view/deploy"):
-                confirmation = {"name": "a.form", "content_base64": "eyJpZCI6ImEifQ=="}
-                preview = client.post(route.address(ids), confirmation).context["preview"]
-                confirmation["preview_id"] = preview["preview_id"]
-            confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
-            if route.pattern.startswith("/groups/"):
-                confirmation |= {"add": alice.membership.pk}
-            confirmation |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
-            if route.pattern == "/device":
-                confirmation |= {"user_code": device_codes.start(scopes=(), source_address="")[1]}
-            confirmation |= server_for(route, view_engine) | targets_for(route, ids)
-            response = client.post(route.address(ids), confirmation | form_for(route.pattern), query_params=query)
+            address, form = fill_in_form(ready, route, view_engine, ids)
+            response = client.confirm(address, form)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)
                 changed += 1

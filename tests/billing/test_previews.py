@@ -66,7 +66,7 @@ def test_whoever_may_create_a_cluster_sees_its_price_in_the_console(browser, bob
     session = browser(bob)
     assert size_rows(text_of(session, page("cluster_new")))["Small"][-1] == "€51.20"
     assert size_rows(text_of(session, page("cluster_resize", orders)))["Small plus"][-1] == "€204.60"
-    preview = session.post(page("cluster_resize", orders) + "/plan", {"plan_type": "small-plus", "generation": 1})
+    preview = session.confirm(page("cluster_resize", orders) + "/plan", {"plan_type": "small-plus", "generation": 1})
     for text in ("€51.20", "€204.60", "10,000 instances a month included, then €0.05 per 1,000", "Your trial"):
         assert text in preview.content.decode()
     assert "Running time, any other size" in text_of(session, page("billing_prices"))

@@ -110,7 +110,7 @@ def test_undoing_brings_everything_back(owner, alice, charlie, orders, runs, bea
         assert all(it.status_code < 300 or "being closed" in it.text for it in responses)
         return {runs(orders), *(it.status_code < 300 for it in responses)}
 
-    assert "Undo closure" in console.post("/organization/close", {"typed_name": "Acorn"}, follow=True).text
+    assert "Undo closure" in console.confirm("/organization/close", {"typed_name": "Acorn"}, follow=True).text
     (message,) = deliver_all()
     assert "Scheduled" in client.get(link_in(message, "closures")).text
     act("organization_suspend", alice.organization)
@@ -118,7 +118,7 @@ def test_undoing_brings_everything_back(owner, alice, charlie, orders, runs, bea
     assert (run_all().state, works()) == ("scheduled", {False})
 
     Plan.objects.update(max_clusters=0)
-    console.post("/organization/close/undo")
+    console.confirm("/organization/close/undo")
     assert (works(), runs(idle), owner.get(CLOSURE).status_code) == ({True}, False, 404)
 
 

@@ -101,7 +101,7 @@ def test_a_schedule_shows_its_saving_and_why_the_cluster_is_suspended(browser, b
     assert re.search(r"About €(452.00|468.14|484.29|500.43) a month", preview)
     assert "has no suspension schedule" in text_of(session, page("cluster_settings", orders.row.pk))
 
-    session.post(url, OFFICE_HOURS)
+    session.confirm(url, OFFICE_HOURS)
     assert "08:00 to 19:00, Europe/Berlin" in text_of(session, page("cluster_settings", orders.row.pk))
     automatic_suspensions.check_due_clusters(now=(database_now() + timedelta(days=1)).replace(hour=23))
     assert "is suspended by its schedule until" in text_of(session, page("cluster", orders.row.pk))

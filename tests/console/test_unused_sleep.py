@@ -16,6 +16,7 @@ from provisioning.services.observed_sleep import bill_missed_use
 from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.rows import make_price_book
+from tests.conftest import read_preview_id
 from tests.console.pages import page, text_of
 from tests.factories import make_person
 from tests.provisioning.conftest import use_system_role
@@ -208,10 +209,10 @@ def test_a_form_shows_the_cost_before_it_ends_sleep(browser, alice, sleeper, nam
     form = fields | {"generation": Cluster.objects.get().spec_generation}
     question = session.post(page(name, sleeper.pk), form).text
     assert "€51.10" in question
-    assert 'name="ends_sleep"' in question
+    assert "Save and end sleep" in question
     assert Cluster.objects.get().saves_by_sleep
 
-    session.post(page(name, sleeper.pk), form | {"ends_sleep": "on"})
+    session.post(page(name, sleeper.pk), form | {"preview_id": read_preview_id(question)})
 
     assert not Cluster.objects.get().saves_by_sleep
 

@@ -291,7 +291,7 @@ class ViewRequests:
     def _submit_erasure(self, business_key):
         """Return None if the form shows an error, as it does while the view lags."""
         try:
-            return self.submit("erasures/new", business_key=business_key, confirmed=0)
+            return self._customer.confirm(self._address("erasures/new"), business_key=business_key)
         except SetupError as error:
             if "returned 422" not in str(error):
                 raise

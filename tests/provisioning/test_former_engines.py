@@ -367,13 +367,13 @@ def test_console_guides_the_owner_through_the_move(
     assert "Start on the new engine" not in browser(bob).get(page).text
     assert "cannot start the former engine again" in client.get(f"{page}/start-on-new-engine").text
 
-    client.post(f"{page}/start-on-new-engine", {"generation": old.spec_generation, "plan_type": "small"})
+    client.confirm(f"{page}/start-on-new-engine", {"generation": old.spec_generation, "plan_type": "small"})
     reconcile_fully(old)
     assert all(label in client.get(page).text for label in ("Healthy", LOCATION, "Delete old data"))
 
     form = {"generation": old.spec_generation}
-    assert client.post(f"{page}/delete-former-data", form).status_code == 422
-    client.post(f"{page}/delete-former-data", {**form, "typed_name": "old"})
+    assert client.confirm(f"{page}/delete-former-data", form).status_code == 422
+    client.confirm(f"{page}/delete-former-data", {**form, "typed_name": "old"})
     reconcile_fully(old)
     assert LOCATION not in client.get(page).text
 

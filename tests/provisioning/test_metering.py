@@ -174,7 +174,7 @@ def test_nothing_is_metered_before_the_first_health_or_by_a_preview(alice, regio
 def test_the_web_role_changes_spans_through_its_cluster(alice, cluster, browser):
     pass_hours(1)
     url = reverse("console:cluster_suspend", args=[cluster.pk])
-    assert browser(alice).post(url, {"generation": cluster.spec_generation}).status_code == 302
+    assert browser(alice).confirm(url, {"generation": cluster.spec_generation}).status_code == 302
     pass_hours(1)
 
     assert hours_of(cluster) == {("running_time", "small", 1): 1, ("storage", "", cluster.size.disk_mib): 2}

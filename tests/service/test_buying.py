@@ -122,11 +122,12 @@ def test_a_preview_has_cost_and_limits_and_changes_nothing(market, payer, api, b
 
 
 def test_only_the_owner_changes_the_plan_and_only_at_the_shown_prices(payer, api, browser):
-    quote = buying.preview_plan(actor=payer.actor, plan="team").quote
     assert post(api(make_person(payer.organization, role="admin")), PLAN, plan="team") == "not_permitted"
     assert post(api(payer), PLAN, plan="team", quote="earlier") == "conflict"
 
-    browser(payer).post("/plan/change", {"plan": "team", "quote": quote})
+    assert browser(payer).post("/plan/change", {"plan": "team"}).status_code == 422
+
+    browser(payer).confirm("/plan/change", {"plan": "team"})
 
     assert plan_of(payer.organization.pk).slug == "team"
     assert AuditEvent.objects.get(action="organization.plan_changed").changes["plan"] == ["Free", "Team"]

@@ -120,7 +120,7 @@ def test_the_console_shows_the_highest_price_and_saves_the_ceilings(browser, ada
     assert "No changes." in text_of(client, f"{path}/growth")
     assert "€51.80" in client.post(f"{path}/growth/plan", form).content.decode()
 
-    client.post(f"{path}/growth", form)
+    client.confirm(f"{path}/growth", form)
 
     assert "€51.80" in text_of(client, f"{path}/growth")
     assert "grows up to 8 GiB" in text_of(client, f"{path}/size")

@@ -16,10 +16,11 @@ from django.shortcuts import redirect, render
 from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods
 
-from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound, Temporary
+from common.errors import Conflict, ControlPlaneError, InvalidRequest, Temporary
 from console import buttons
 from console.context import reader_zone
 from console.forms import RestoreForm, TimeForm
+from console.previews import as_shown, show_change
 from console.times import UnreadableTime, format_time_input, parse_time
 from console.views.common import call_service, no_store, organization_page, renew_generation, status_of
 from provisioning import policy, selectors, services
@@ -66,16 +67,11 @@ def restore_to_time(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
     arguments: dict[str, Any] = {"actor": actor, "cluster_id": cluster_id, "as_of": as_of}
     if form.is_valid():
         restore = partial(services.restore_to_time, expected_generation=form.cleaned_data["generation"], **arguments)
-        if call_service(form, restore):
+        if call_service(form, as_shown(request, restore)):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
     context = {"cluster": detail, "form": form, "as_of": as_of, "copy_url": buttons.copy_url(cluster_id, as_of)}
-    try:
-        context["preview"] = services.preview(services.restore_to_time, **arguments)
-    except NotFound:
-        raise
-    except ControlPlaneError as error:
-        context["error"] = error
+    context |= show_change(partial(services.restore_to_time, **arguments))
     return render(request, "console/time_restore.html", context, status=status_of(form))
 
 

@@ -9,6 +9,7 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
@@ -16,11 +17,11 @@ from common.errors import ControlPlaneError, NotFound
 from console import buttons
 from console.context import reader_zone
 from console.forms import RestoreForm, ScheduleForm, TimeForm
+from console.previews import as_shown, ask_if_warned, show_change, show_preview
 from console.views.common import (
     call_and_redirect,
     call_service,
     organization_page,
-    preview_change,
     renew_generation,
     status_of,
 )
@@ -63,8 +64,11 @@ def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
 @organization_page
 def cluster_back_up(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Start a manual backup."""
-    selectors.cluster(actor, cluster_id)
+    detail = selectors.cluster(actor, cluster_id)
     back_up = partial(services.back_up_cluster, actor=actor, cluster_id=cluster_id)
+    back_url = reverse("console:cluster_backups", args=[cluster_id])
+    if question := ask_if_warned(request, back_up, title="Back up now", back_url=back_url, cluster=detail):
+        return question
     success = "Backup started. The cluster stays available."
     return call_and_redirect(request, back_up, success, "console:cluster_backups", cluster_id)
 
@@ -82,12 +86,10 @@ def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        preview = call_service(form, partial(services.preview, change))
-        if preview and preview.backups_deleted and request.POST.get("backups_deleted") != str(preview.backups_deleted):
-            return render(
-                request, "console/schedule_confirm.html", {"cluster": detail, "form": form, "preview": preview}
-            )
-        if preview and call_service(form, change):
+        back_url = reverse("console:cluster_backups", args=[cluster_id])
+        if question := ask_if_warned(request, change, title="Save schedule", back_url=back_url, cluster=detail):
+            return question
+        if call_service(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
         renew_generation(form, detail.row.spec_generation)
@@ -114,8 +116,12 @@ def backup_live(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResp
 def backup_drill(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
     """Start a restore test and redirect to its operation."""
     selectors.backup(actor, backup_id)
+    drill = partial(services.drill_backup, actor=actor, backup_id=backup_id)
+    back_url = reverse("console:backup", args=[backup_id])
+    if question := ask_if_warned(request, drill, title="Test restore", back_url=back_url):
+        return question
     try:
-        operation = services.drill_backup(actor=actor, backup_id=backup_id)
+        operation = drill()
     except NotFound:
         raise
     except ControlPlaneError as error:
@@ -136,11 +142,11 @@ def backup_restore(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpR
     arguments: dict[str, Any] = {"actor": actor, "cluster_id": row.pk, "backup_id": backup_id}
     if form.is_valid():
         restore = partial(services.restore_backup, expected_generation=form.cleaned_data["generation"], **arguments)
-        if call_service(form, restore):
+        if call_service(form, as_shown(request, restore)):
             return redirect("console:cluster", row.pk)
         renew_generation(form, row.spec_generation)
-    preview, refusal = preview_change(services.restore_backup, **arguments)
-    context = {"backup": backup, "cluster": detail, "form": form, "preview": preview, "refusal": refusal}
+    context = {"backup": backup, "cluster": detail, "form": form}
+    context |= show_change(partial(services.restore_backup, **arguments))
     return render(request, "console/backup_restore.html", context, status=status_of(form))
 
 
@@ -150,8 +156,9 @@ def backup_delete(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpRe
     """Ask for confirmation, then delete the backup."""
     actor.require(Permission.CLUSTERS_DELETE)
     backup = selectors.backup(actor, backup_id)
-    if request.method == "GET":
-        return render(request, "console/backup_delete.html", {"backup": backup})
+    context = show_preview(partial(services.preview_backup_deletion, actor=actor, backup_id=backup_id))
+    if request.method == "GET" or not (context["refusal"] or context["shown"].was_shown(request)):
+        return render(request, "console/backup_delete.html", {"backup": backup, **context})
     delete = partial(services.delete_backup, actor=actor, backup_id=backup_id)
     return call_and_redirect(request, delete, "The backup is being deleted.", "console:backup", backup_id)
 

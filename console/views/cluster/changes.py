@@ -27,11 +27,12 @@ from console.forms import (
     size_label,
 )
 from console.forms.growth import CeilingsForm, DiskForm, disk_choices
+from console.previews import as_shown, show_change
 from console.views.common import (
     call_service,
+    has_field_errors,
     offer_sizes,
     organization_page,
-    preview_change,
     renew_generation,
     status_of,
 )
@@ -117,16 +118,13 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
     detail = selectors.cluster(actor, cluster_id)
     make_form = partial(change.typed_form, expected_name=detail.row.name) if change.typed_form else ConfirmForm
     form = make_form(request.POST or None, initial={"generation": detail.row.spec_generation})
+    requested = partial(change.service, actor=actor, cluster_id=cluster_id)
     if form.is_valid():
-        apply = partial(
-            change.service, actor=actor, cluster_id=cluster_id, expected_generation=form.cleaned_data["generation"]
-        )
-        if call_service(form, apply):
+        apply = partial(requested, expected_generation=form.cleaned_data["generation"])
+        if call_service(form, as_shown(request, apply)):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    preview, refusal = preview_change(change.service, actor=actor, cluster_id=cluster_id)
-    context = {"cluster": detail, "change": change, "name": change_name, "form": form}
-    context |= {"preview": preview, "refusal": refusal}
+    context = {"cluster": detail, "change": change, "name": change_name, "form": form, **show_change(requested)}
     return render(request, "console/cluster_change.html", context, status=status_of(form))
 
 
@@ -272,7 +270,7 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             expected_generation=generation,
             **form.service_arguments(),
         )
-        if operation := call_service(form, apply):
+        if operation := call_service(form, as_shown(request, apply)):
             # The overview shows an operation's progress.
             return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
@@ -305,9 +303,10 @@ def _load_form(
 
 def _preview_context(choice: ChoicePage, actor: Actor, detail: ClusterDetail, form: ChoiceForm) -> dict[str, Any]:
     """Return the preview of the chosen option, or the reason it would be rejected."""
-    if not form.choices or (form.is_bound and form.errors):
+    if not form.choices or has_field_errors(form):
         return {"preview": None, "refusal": ""}
-    preview, refusal = preview_change(choice.service, actor=actor, cluster_id=detail.row.pk, **form.service_arguments())
+    context = show_change(partial(choice.service, actor=actor, cluster_id=detail.row.pk, **form.service_arguments()))
+    preview = context["preview"]
     if preview and not preview.changes and isinstance(form, CeilingsForm):
-        preview = replace(preview, cost=estimate_ceilings(detail.row))
-    return {"preview": preview, "refusal": refusal}
+        context["preview"] = replace(preview, cost=estimate_ceilings(detail.row))
+    return context

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -21,13 +21,12 @@ from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
 from console.nodes import node_table
+from console.previews import as_shown, ask_if_warned, show_change
 from console.views.cluster.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import (
     call_service,
     offer_sizes,
     organization_page,
-    preview_change,
-    preview_end_of_sleep,
     renew_generation,
     status_of,
 )
@@ -103,14 +102,12 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         except ARCHIVE_ERRORS as error:
             return render_unusable_time(request, actor, *chosen, error)
     form = _cluster_form(request, actor, backup or point)
-    preview = None
+    context: dict[str, Any] = {"form": form, "backup": backup, "point": point}
     if form.is_valid():
         create = _creation(actor, form, point)
-        if "foresee" in request.POST:
-            preview = call_service(form, partial(services.preview, create))
-        elif operation := call_service(form, create):
+        if "foresee" not in request.POST and (operation := call_service(form, as_shown(request, create))):
             return redirect("console:cluster", operation.cluster_id)
-    context = {"form": form, "backup": backup, "point": point, "preview": preview}
+        context |= show_change(create)
     sizes = offer_sizes(actor, form)
     quota = sizes.quota if sizes else cluster_quota(actor)
     offers = {"size_offers": sizes, "quota": quota, "folds_sizes": not quota.used}
@@ -129,10 +126,7 @@ def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
         except ARCHIVE_ERRORS as error:
             return render(request, "console/parts/cluster_preview.html", {"refusal": error.message})
     form = _cluster_form(request, actor, backup or point)
-    preview, refusal = None, ""
-    if form.is_valid():
-        preview, refusal = preview_change(_creation(actor, form, point))
-    context = {"form": form, "preview": preview, "refusal": refusal}
+    context = {"form": form, **(show_change(_creation(actor, form, point)) if form.is_valid() else {})}
     return render(request, "console/parts/cluster_preview.html", context)
 
 
@@ -194,7 +188,6 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             "generation": row.spec_generation,
         },
     )
-    ending = None
     if form.is_valid():
         fields = dict(form.cleaned_data)
         generation = fields.pop("generation")
@@ -202,12 +195,13 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        ending = preview_end_of_sleep(request, row, change)
-        if not ending and call_service(form, change) is not None:
+        if question := ask_if_warned(request, change, title="Save settings", back_url=request.path, cluster=detail):
+            return question
+        if call_service(form, change) is not None:
             messages.success(request, "Saved.")
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    context = {"form": form, "cluster": detail, "ending": ending}
+    context = {"form": form, "cluster": detail}
     return render(request, "console/cluster_settings.html", context, status=status_of(form))
 
 
@@ -219,19 +213,19 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
     detail = selectors.cluster(actor, cluster_id)
     row = detail.row
     form = DeletionForm(request.POST or None, initial={"generation": row.spec_generation}, expected_name=row.name)
-    if form.is_valid():
-        delete = partial(
-            services.request_deletion, actor=actor, cluster_id=cluster_id,
-            expected_generation=form.cleaned_data["generation"], purge=form.cleaned_data["purge"],
-        )  # fmt: skip
-        if call_service(form, delete):
+    is_valid = form.is_valid()
+    purge = form.is_bound and form.cleaned_data.get("purge", False)
+    delete = partial(services.request_deletion, actor=actor, cluster_id=cluster_id, purge=purge)
+    if is_valid:
+        if call_service(form, as_shown(request, partial(delete, expected_generation=form.cleaned_data["generation"]))):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    preview, refusal = preview_change(services.request_deletion, actor=actor, cluster_id=cluster_id)
+    context = {"cluster": detail, "form": form, **show_change(delete)}
+    preview = context["preview"]
     if preview and not preview.changes:
-        preview, refusal = None, "This cluster is being deleted."
-    kept_until = datetime.fromisoformat(preview.changes["delete_after"][1]) if preview else None
-    context = {"cluster": detail, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
+        context |= {"preview": None, "refusal": "This cluster is being deleted."}
+    elif preview and not purge:
+        context["kept_until"] = datetime.fromisoformat(preview.changes["delete_after"][1])
     return render(request, "console/cluster_delete.html", context, status=status_of(form))
 
 
@@ -268,7 +262,7 @@ def _cluster_form(request: HttpRequest, actor: Actor, origin: BackupDetail | Poi
     return ClusterForm(request.POST or None, catalogue=selectors.catalogue(actor.organization), source=source)
 
 
-def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Callable[[], Operation]:
+def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> partial[Operation]:
     arguments: dict[str, Any] = {"actor": actor, "request": form.to_request()}
     if point is None:
         return partial(services.create_cluster, **arguments)

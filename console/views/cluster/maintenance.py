@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
 from uuid import UUID
 
 from django import forms
@@ -13,7 +12,8 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
 from billing.pricing.hours import WEEKDAYS, format_hours, parse_window
-from console.views.common import call_and_redirect, call_service, organization_page, preview_change, status_of
+from console.previews import as_shown, show_change
+from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning import selectors
 from provisioning.selectors import maintenance as read
 from provisioning.services.maintenance import requests
@@ -86,13 +86,14 @@ def reset(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
 def apply(request: HttpRequest, actor: Actor, cluster_id: UUID, maintenance_id: UUID) -> HttpResponse:
     """Preview pending maintenance, and start it."""
     actor.require(Permission.CLUSTERS_WRITE)
-    arguments: dict[str, Any] = {"actor": actor, "cluster_id": cluster_id, "maintenance_id": maintenance_id}
-    if request.method == "POST":
-        service = partial(requests.apply_now, **arguments)
-        return call_and_redirect(request, service, "The maintenance has started.", "console:cluster", cluster_id)
-    preview, refusal = preview_change(requests.apply_now, **arguments)
-    context = {"change": _APPLY, "form": forms.Form(), "preview": preview, "refusal": refusal}
-    return render(request, "console/cluster_change.html", {"cluster": selectors.cluster(actor, cluster_id), **context})
+    detail = selectors.cluster(actor, cluster_id)
+    start = partial(requests.apply_now, actor=actor, cluster_id=cluster_id, maintenance_id=maintenance_id)
+    form = forms.Form(request.POST if request.method == "POST" else None)
+    if form.is_valid() and call_service(form, as_shown(request, start)):
+        messages.success(request, "The maintenance has started.")
+        return redirect("console:cluster", cluster_id)
+    context = {"cluster": detail, "change": _APPLY, "form": form, **show_change(start)}
+    return render(request, "console/cluster_change.html", context, status=status_of(form))
 
 
 @require_POST

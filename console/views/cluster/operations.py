@@ -8,8 +8,10 @@ from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
+from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
+from console.previews import ask_if_warned
 from console.views.cluster.clusters import poll_seconds
 from console.views.common import call_and_redirect, organization_page
 from provisioning import policy, selectors, services
@@ -56,6 +58,9 @@ def operation_cancel(request: HttpRequest, actor: Actor, operation_id: UUID) -> 
     """Cancel an operation by reverting the desired state."""
     operation = selectors.operation(actor, operation_id)
     cancel = partial(services.cancel_operation, actor=actor, operation_id=operation_id)
+    back_url = reverse("console:operation", args=[operation_id])
+    if question := ask_if_warned(request, cancel, title="Cancel operation", back_url=back_url):
+        return question
     success = "Cancelled. Changes made so far are being undone."
     page = ("console:backup", operation.drill_of) if operation.drill_of else ("console:cluster", operation.cluster_id)
     return call_and_redirect(request, cancel, success, *page)

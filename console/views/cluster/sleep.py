@@ -11,7 +11,8 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods
 
-from console.views.common import call_service, organization_page, preview_end_of_sleep, status_of
+from console.previews import ask_if_warned
+from console.views.common import call_service, organization_page, status_of
 from provisioning import selectors, services
 from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sleep
@@ -55,20 +56,19 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
         del form.fields["is_sleep_confirmed"]
     if not wakes_slowly(row):
         del form.fields["sleeps_with_webhooks"]
-    ending = None
     if form.is_valid():
         fields = dict(form.cleaned_data)
         fields["expected_generation"] = fields.pop("generation")
         change = partial(services.update_cluster, actor=actor, cluster_id=cluster_id, **fields)
-        ending = preview_end_of_sleep(request, row, change)
-        if not ending and call_service(form, change) is not None:
+        if question := ask_if_warned(request, change, title="Save setting", back_url=request.path, cluster=detail):
+            return question
+        if call_service(form, change) is not None:
             messages.success(request, "The sleep setting was saved.")
             return redirect("console:cluster_settings", cluster_id)
     context = {
         "cluster": detail,
         "form": form,
         "obstacle": row.sleep_obstacle,
-        "ending": ending,
         "cost": estimate_sleep(row),
     }
     return render(request, "console/sleep/unused.html", context, status=status_of(form))

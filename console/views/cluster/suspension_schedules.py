@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import Any
 from uuid import UUID
 
 from django import forms
@@ -13,6 +14,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from billing.pricing.hours import WEEKDAYS, WeeklyHours, format_hours, parse_hours
 from console.context import reader_zone
+from console.previews import ShownPreview
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning import selectors
 from provisioning.policy.confirmations import needs_confirmation
@@ -60,16 +62,24 @@ def schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespon
     if not needs_confirmation(detail.row.stage, is_protected=detail.row.is_protected):
         del form.fields["is_confirmed"]
     hours = call_service(form, form.to_hours) if form.is_valid() else None
+    previewed = stored.hours if stored and not form.is_bound else hours
+    context: dict[str, Any] = {"cluster": detail, "form": form, "stored": stored}
+    if previewed:
+        preview = read.preview_schedule(detail.row, previewed, now)
+        shown = ShownPreview.of([format_hours(previewed), preview.is_suspended_now, preview.saving])
+        context |= {"preview": preview, "shown": shown}
     if hours and "preview" not in request.POST:
-        choices = {"hours": hours, "is_confirmed": form.cleaned_data.get("is_confirmed", False)}
-        if call_service(
-            form, partial(suspension_requests.save_schedule, actor=actor, cluster_id=cluster_id, now=now, **choices)
-        ):
+
+        def save() -> object:
+            is_confirmed = form.cleaned_data.get("is_confirmed", False)
+            shown.require(request)
+            return suspension_requests.save_schedule(
+                actor=actor, cluster_id=cluster_id, hours=hours, is_confirmed=is_confirmed, now=now
+            )
+
+        if call_service(form, save):
             messages.success(request, "The suspension schedule was saved.")
             return redirect("console:cluster_suspension_schedule", cluster_id)
-    shown = stored.hours if stored and not form.is_bound else hours
-    preview = read.preview_schedule(detail.row, shown, now) if shown else None
-    context = {"cluster": detail, "form": form, "stored": stored, "preview": preview}
     return render(request, "console/suspension/schedule.html", context, status=status_of(form))
 
 

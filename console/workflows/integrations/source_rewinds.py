@@ -11,6 +11,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from common.errors import ControlPlaneError
 from console.context import reader_zone
+from console.previews import ShownPreview
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
 from tenants.roles import Permission
@@ -47,10 +48,11 @@ def rewind(page: ViewPage, source_id: str) -> HttpResponse:
         body: Json = {"to_backup": True} if to_backup else {"to_time": form.cleaned_data["to_time"].isoformat()}
         try:
             if request.method == "POST":
-                page.change("rewind_source", source_id, body=body | {"preview_id": request.POST.get("preview_id", "")})
+                page.change("rewind_source", source_id, body=body)
                 messages.success(request, "The source has gone back.")
                 return redirect(page.url("sources"))
             context["preview"] = page.change("rewind_source", source_id, body=body | {"dry_run": True})
+            context["shown"] = ShownPreview.of_cluster(context["preview"])
         except ControlPlaneError as error:
             form.add_error(None, error.message)
     return page.render("source_rewind", context | {"form": form}, status_of(form))

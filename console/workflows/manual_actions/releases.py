@@ -7,6 +7,7 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
+from console.previews import ShownPreview
 from console.workflows.page import ViewPage, view_page
 from console.workflows.words import count_of
 from tenants.roles import Permission
@@ -30,9 +31,11 @@ def _release(page: ViewPage, kind: str) -> HttpResponse:
     operation = f"release_{kind}s"
     query = page.request.GET
     place = {"process_id": query.get("process", ""), "element_id": query.get("element", "")}
-    if page.request.method != "POST":
+    # Their number grows as long as the partition is away, so it does not bind.
+    shown = ShownPreview.of([kind, place])
+    if not shown.was_shown(page.request):
         preview = page.change(operation, body={**place, "dry_run": True})
-        return page.render("release", {**place, "kind": kind, "count": preview["count"]})
+        return page.render("release", {**place, "kind": kind, "count": preview["count"], "shown": shown})
     answer = page.change(operation, body=place)
     messages.success(page.request, f"The engine has released {count_of(answer['count'], kind)}.")
     if answer["remaining_count"]:

@@ -14,6 +14,7 @@ from django.http import HttpRequest, HttpResponse, JsonResponse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest
+from console.previews import FIELD
 from console.workflows.diagrams.picture import ElementMark, draw_picture
 from console.workflows.modelling import links
 from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
@@ -23,7 +24,6 @@ from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.contract import ROUTES, max_length
 from provisioning.workflows.earlier_releases import report_refusal
 from provisioning.workflows.promotions import read_bundle
-from provisioning.workflows.undo import read_replaced
 from tenants.roles import Permission
 
 _ORIGIN = ("draft_id", "base_sha256", "source_cluster_id")
@@ -53,12 +53,8 @@ def deploy(page: ViewPage) -> HttpResponse:
         elif request.method == "GET" and "source" in request.GET:
             options = _read_promoted(page)
             files = options.pop("files")
-        elif request.method == "GET" and "undo" in request.GET:
-            options = read_replaced(page.actor, page.cluster, str(read_key(request.GET["undo"])))
-            files = options.pop("files")
-        elif files and (preview_id := request.POST.get("preview_id")):
-            deployed = page.change(route.id, body={"files": files, "preview_id": preview_id, **options})
-            return _render_deployed(page, deployed)
+        elif files and request.POST.get(FIELD):
+            return render_deployed(page, page.change(route.id, body={"files": files, **options}))
         elif not files and request.method == "POST" and "remove" not in request.POST:
             refusal = InvalidRequest("Choose at least one file.")
     except OutcomeUnknown:
@@ -107,7 +103,7 @@ def migration_report(page: ViewPage) -> HttpResponse:
         return JsonResponse({"detail": error.message}, status=error.http_status)
 
 
-def _render_deployed(page: ViewPage, deployed: Json) -> HttpResponse:
+def render_deployed(page: ViewPage, deployed: Json) -> HttpResponse:
     """Offer to migrate each process that has running instances, with the renewals chosen in the preview."""
     posted = page.request.POST
     for model in deployed["items"]:
@@ -169,8 +165,7 @@ def _render_preview(
         except ControlPlaneError as error:
             refusal = refusal or error
     shown = [it | found for it, found in zip(files, preview["files"], strict=True)] if preview else files
-    for number, file in enumerate(shown if preview else (), 1):
-        _draw(file, number)
+    draw_files(shown if preview else [])
     models = [it for file in shown for it in file.get("models", ())]
     called_drafts = []
     # A deployment works without the view, which has the drafts.
@@ -193,6 +188,12 @@ def _render_preview(
         "too_much": links.TOO_MUCH,
     }
     return page.render("models/deploy", context, refusal.http_status if refusal else HTTPStatus.OK)
+
+
+def draw_files(files: list[Json]) -> None:
+    """Give the files of a preview their pictures."""
+    for number, file in enumerate(files, 1):
+        _draw(file, number)
 
 
 def _draw(file: Json, number: int) -> None:

@@ -47,7 +47,6 @@ class RepairForm(forms.Form):
     # The repair takes the instances that had started when the page counted them, and no more than it has shown.
     counted_at = forms.DateTimeField(widget=forms.HiddenInput, required=False)
     shown_count = forms.IntegerField(widget=forms.HiddenInput, required=False)
-    preview_id = forms.CharField(widget=forms.HiddenInput, required=False)
 
     @property
     def is_edited(self) -> bool:
@@ -76,7 +75,7 @@ class RepairForm(forms.Form):
 
     def show_preview(self, preview: Json) -> None:
         """Note the instances that the page shows, also in a form that was refused."""
-        self.remember(shown_count=preview["instance_count"], preview_id=preview.get("preview_id"))
+        self.remember(shown_count=preview["instance_count"])
 
     def remember(self, **values: object) -> None:
         """Give fields the values that the next request is to bring."""

@@ -14,6 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.context import reader_zone
+from console.previews import ShownPreview
 from console.views.common import status_of
 from console.workflows.instances.business_keys import find_other_spelling, list_names
 from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
@@ -92,11 +93,14 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     review = VariableReview(page, form, action, selection) if isinstance(form, VariableForm) else None
     if review and instance and not form.is_bound:
         review.fill_in_value()
-    # The page of one instance shows its due times from the start.
-    timer_review = TimerReview(page, form, selection) if isinstance(form, MoveTimerForm) and not instance else None
+    timer_warnings = _list_timer_warnings(page, form, selection)
+    timer_review = None
+    if isinstance(form, MoveTimerForm):
+        # The page of one instance shows its due times from the start, so only a further warning needs an answer.
+        timer_review = TimerReview(page, form, selection, known_warnings=timer_warnings if instance else None)
     any_review = review or timer_review
     is_confirmed = is_valid and not form.is_edited and (any_review is None or any_review.confirm())
-    if is_confirmed and (started := _start(page, action, form, selection)) is not None:
+    if is_confirmed and (started := _start(page, action, form, selection, is_single=bool(instance))) is not None:
         # The retry of a caller has its outcomes in the called instances, which the batch operation's page lists.
         is_elsewhere = instance and action == "retry" and instance.get("called_incident_count")
         # The move of a whole tree has its outcome in the top-level instance.
@@ -110,6 +114,9 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         preview = any_review.preview if any_review and any_review.preview else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)
+    # Without the action's values, the dry run of the whole selection could not have all warnings.
+    of_action = any_review.preview.get("warnings", ()) if any_review else ()
+    warnings = [*preview.get("warnings", ()), *of_action, *(timer_warnings if count else ())]
     unselected = wanted.query | {"key": None, "incident": None}
     context = {
         "form": form,
@@ -119,8 +126,8 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
         "review": review,
-        "timer_review": timer_review,
-        "timer_warnings": _list_timer_warnings(page, form, selection) if count else [],
+        "timer_review": None if instance else timer_review,
+        "shown": ShownPreview.of_cluster(preview | {"warnings": list(dict.fromkeys(warnings))}),
         "retry_now_url": _link_retry_now(page, wanted) if action == "retry" and not (count or instance) else "",
         "missing_workers": _list_missing_workers(page, preview, selection) if action == "retry" and count else [],
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
@@ -191,8 +198,8 @@ def _link_retry_now(page: ViewPage, wanted: InstanceFilterForm) -> str:
     return page.url("repair_new", "retry_now", **wanted.query) if page.can_use(Feature.SUSPENSIONS) else ""
 
 
-def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> int | None:
-    """Return the new repair's id, or put the refusal into the form."""
+def _start(page: ViewPage, action: str, form: RepairForm, selection: Json, *, is_single: bool) -> int | None:
+    """Return the new repair's id, or put the refusal into the form. A single instance's page is its own preview."""
     body: Json = {"action": {"type": action, **form.to_members()}, **selection}
     if isinstance(form, MoveTimerForm) and page.can_use(Feature.TREE_TIMERS) and form.cleaned_data["counted_at"]:
         # A form that is sent twice must not add its duration twice.
@@ -200,10 +207,8 @@ def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> in
         body["action"]["move_id"] = hashlib.sha256(sent_form.encode()).hexdigest()
     if shown_count := form.cleaned_data["shown_count"]:
         body["max_instances"] = shown_count
-    if preview_id := form.cleaned_data["preview_id"]:
-        body["preview_id"] = preview_id
     try:
-        return int(page.change("start_repair", body=body)["id"])
+        return int(page.change("start_repair", body=body, needs_preview=not is_single)["id"])
     except OutcomeUnknown:
         # The form would need the view again, and invite a second repair.
         raise

@@ -12,7 +12,9 @@ from console.workflows.repairs.repair_forms import MoveTimerForm
 class TimerReview:
     """One request's preview. The form's hidden field says which move the request before it has shown."""
 
-    def __init__(self, page: ViewPage, form: MoveTimerForm, selection: Json) -> None:
+    def __init__(self, page: ViewPage, form: MoveTimerForm, selection: Json, known_warnings: list[str] | None) -> None:
+        """With `known_warnings`, which the page has shown from the start, a move without others starts at once."""
+        self._known_warnings = known_warnings
         self._page = page
         self._form = form
         self._selection = selection
@@ -33,6 +35,8 @@ class TimerReview:
         except ControlPlaneError as error:
             form.add_error(None, error.message)
             return False
+        if self._known_warnings is not None and set(self.preview["warnings"]) <= set(self._known_warnings):
+            return True
         typed = {it.name: it.value() or "" for it in form.visible_fields()}
         # A new warning needs a new confirmation. Its number of timers may grow each second, so that needs none.
         move = urlencode(typed | {"warning_count": len(self.preview["warnings"])})

@@ -40,11 +40,20 @@ class RestoredValue(serializers.Serializer[Any]):
     after = serializers.CharField(allow_null=True)
 
 
+class StayingModel(serializers.Serializer[Any]):
+    """A model that the deployment has added, and that its undo leaves deployed."""
+
+    kind = serializers.CharField(help_text="`process`, `dmn` or `form`.")
+    id = serializers.CharField()
+    resource_key = serializers.CharField()
+
+
 class UndoneChange(serializers.Serializer[Any]):
     """What the undo has changed, or would change."""
 
     differences = RestoredValue(many=True)
     warnings = serializers.ListField(child=serializers.CharField())
+    staying_models = StayingModel(many=True)
     preview_id = serializers.CharField()
     preview = make_response(_DEPLOY, _DEPLOY.dry_run_response)(required=False, help_text="Of a deployment's dry run.")
     deployment = make_response(_DEPLOY, _DEPLOY.response)(required=False)

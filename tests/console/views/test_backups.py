@@ -126,7 +126,7 @@ def test_backup_lists_are_paginated(browser: Browser, alice: Person, healthy: Cl
 
 def test_a_schedule_is_set(browser: Browser, alice: Person, healthy: Cluster) -> None:
     form_data = {"generation": 1, "backup_every_hours": 24, "backups_kept": 5, "drill_every_days": 7}
-    response = browser(alice).post(page("cluster_schedule", healthy.pk), form_data, follow=True)
+    response = browser(alice).confirm(page("cluster_schedule", healthy.pk), form_data, follow=True)
     assert "Saved." in response.content.decode()
     row = clusters(alice).get()
     assert (row.backup_every_hours, row.backups_kept, row.drill_every_days) == (24, 5, 7)
@@ -191,10 +191,10 @@ def test_restoring_needs_the_name(browser: Browser, alice: Person, backup: Backu
     text = text_of(session, url)
     assert "Download the backup" in text
     assert "Cannot be undone once completed." in text
-    response = session.post(url, {"generation": 1, "typed_name": "order"})
+    response = session.confirm(url, {"generation": 1, "typed_name": "order"})
     assert response.status_code == 422
     assert "Type “orders” to replace its data" in response.content.decode()
-    response = session.post(url, {"generation": 1, "typed_name": "orders"})
+    response = session.confirm(url, {"generation": 1, "typed_name": "orders"})
     assert response.headers["Location"] == page("cluster", backup.cluster_id)
     assert operations(alice).latest("created_at").kind == OperationKind.RESTORE_BACKUP
     assert "backup of" in text_of(session, page("cluster", backup.cluster_id))
@@ -227,7 +227,7 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     form_data |= {"from_backup": str(backup.pk)}
     preview = session.post(page("cluster_preview"), form_data).content.decode()
     assert "Download the backup" in preview
-    session.post(page("cluster_new"), form_data)
+    session.confirm(page("cluster_new"), form_data)
     copy = clusters(alice).get(name="copy")
     assert copy.data_source == backup
 
@@ -246,7 +246,7 @@ def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(
         f"Stable: {PREVIOUS_RELEASE} (older), to test the downgrade",
         False,
     )
-    session.post(page("cluster_new"), form_data | {"release": choice, "from_backup": backup.pk})
+    session.confirm(page("cluster_new"), form_data | {"release": choice, "from_backup": backup.pk})
     assert clusters(alice).get(name="payments").release_id == PREVIOUS_RELEASE
 
 
@@ -275,9 +275,9 @@ def test_creating_from_another_organizations_backup_returns_404(
 def test_a_backup_is_deleted_after_confirmation(browser: Browser, alice: Person, backup: Backup) -> None:
     session, url = browser(alice), page("backup_delete", backup.pk)
     assert "permanently deleted from the backup store" in text_of(session, url)
-    response = session.post(url, follow=True)
+    response = session.confirm(url, follow=True)
     assert ">Deleting<" in response.content.decode()
-    again = session.post(url, follow=True).content.decode()
+    again = session.confirm(url, follow=True).content.decode()
     assert "Wait for that to finish" in again
     Backup.objects.filter(pk=backup.pk).update(state=BackupState.REMOVED)
     assert ">Deleted<" in text_of(session, page("backup", backup.pk))

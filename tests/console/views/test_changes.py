@@ -11,7 +11,7 @@ from provisioning.domain.enums import BackupState, OperationKind
 from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Operation, Release, Size
 from provisioning.selectors import ClusterDetail
-from tests.conftest import WebClient
+from tests.conftest import WebClient, read_preview_id
 from tests.console.conftest import REGION
 from tests.console.pages import clusters, operations, page, size_rows, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
@@ -58,7 +58,7 @@ def test_three_nodes_are_resized_to_five_without_downtime(browser: Browser, alic
     text = text_of(session, url)
     assert size_rows(text)["Resilient plus"][1] == "5"
     assert "Downtime:" not in text
-    assert session.post(url, {"generation": 1, "plan_type": "resilient-plus", "accept": "yes"}).status_code == 302
+    assert session.confirm(url, {"generation": 1, "plan_type": "resilient-plus", "accept": "yes"}).status_code == 302
     cluster.refresh_from_db()
     assert cluster.size_id == "resilient-plus"
 
@@ -79,7 +79,7 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     full_page = session.post(url, {**without_backup, "foresee": "yes"}).content.decode()
     assert "Create a backup" not in full_page
     assert operations(alice).count() == 1
-    response = session.post(url, {"generation": 1, "release": LATER_RELEASE, "accept": "yes"})
+    response = session.confirm(url, {"generation": 1, "release": LATER_RELEASE, "accept": "yes"})
     assert response.headers["Location"] == page("cluster", healthy.pk)
     upgrade = operations(alice).latest("created_at")
     assert upgrade.kind == OperationKind.UPGRADE
@@ -101,7 +101,7 @@ def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, 
     text = text_of(session, url)
     assert all(part in text for part in ("Create a backup", "Downtime:", f"upgrade the cluster to {CURRENT_RELEASE}"))
     assert "MiB memory" not in text, "it shows the current release, not the size"
-    session.post(url, {"generation": 1, "release": PREVIOUS_RELEASE, "accept": "yes"})
+    session.confirm(url, {"generation": 1, "release": PREVIOUS_RELEASE, "accept": "yes"})
     downgrade = operations(alice).latest("created_at")
     assert downgrade.kind == OperationKind.DOWNGRADE
     assert f"{CURRENT_RELEASE} → {PREVIOUS_RELEASE}" in text_of(session, page("operation", downgrade.pk))
@@ -113,7 +113,7 @@ def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy
     text = text_of(session, url)
     assert size_rows(text)["Small plus"][1:3] == ["1", "1"]
     assert "Resize the cluster to its previous size" in text
-    session.post(url, {"generation": 1, "plan_type": "small-plus"})
+    session.confirm(url, {"generation": 1, "plan_type": "small-plus"})
     assert clusters(alice).get().size_id == "small-plus"
 
 
@@ -190,3 +190,30 @@ def test_force_delete_requires_the_delete_permission(
 
 def test_a_cluster_being_created_has_no_upgrade_button(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     assert page("cluster_upgrade", orders.row.pk) not in text_of(browser(alice), page("cluster", orders.row.pk))
+
+
+def test_a_ceiling_is_saved_only_after_its_own_preview(browser: Browser, alice: Person, healthy: Cluster) -> None:
+    session, url = browser(alice), page("cluster_growth", healthy.pk)
+    chosen = {"generation": healthy.spec_generation, "max_disk_gib": 0, "max_size": "small-plus"}
+
+    early = session.post(url, chosen | {"preview_id": read_preview_id(text_of(session, url))})
+
+    assert "you had not seen this preview" in early.text
+    assert clusters(alice).get().max_size_id is None
+    live_id = read_preview_id(session.post(f"{url}/plan", chosen).text)
+    assert live_id == read_preview_id(early.text)
+    assert session.post(url, chosen | {"max_disk_gib": 4, "preview_id": live_id}).status_code == 422
+    session.post(url, chosen | {"preview_id": live_id})
+    assert clusters(alice).get().max_size_id == "small-plus"
+
+
+def test_a_purge_is_not_confirmed_by_the_preview_of_a_deletion_that_can_be_undone(
+    browser: Browser, alice: Person, healthy: Cluster
+) -> None:
+    session, url = browser(alice), page("cluster_delete", healthy.pk)
+    form = {"generation": healthy.spec_generation, "typed_name": "orders", "purge": "on"}
+
+    shown = session.post(url, form | {"preview_id": read_preview_id(text_of(session, url))}).text
+
+    assert ("Cannot be undone once completed" in shown, "You can undo the deletion" in shown) == (True, False)
+    assert clusters(alice).get().lifecycle == "running"

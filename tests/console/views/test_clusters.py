@@ -25,7 +25,7 @@ Browser = Callable[[Person], WebClient]
 def test_a_valid_form_creates_a_cluster_and_shows_it(
     browser: Browser, alice: Person, form_data: dict[str, str]
 ) -> None:
-    response = browser(alice).post(page("cluster_new"), form_data, follow=True)
+    response = browser(alice).confirm(page("cluster_new"), form_data, follow=True)
     row = clusters(alice).get(name="payments")
     assert response.redirect_chain == [(page("cluster", row.pk), 302)]
     text = response.client.get(page("cluster", row.pk)).content.decode()
@@ -48,7 +48,7 @@ def test_a_valid_form_creates_a_cluster_and_shows_it(
 def test_invalid_input_shows_the_error_and_keeps_the_values(
     browser: Browser, alice: Person, form_data: dict[str, str], change: dict[str, str], message: str
 ) -> None:
-    response = browser(alice).post(page("cluster_new"), {**form_data, **change})
+    response = browser(alice).confirm(page("cluster_new"), {**form_data, **change})
     text = response.content.decode()
     assert response.status_code == 422
     assert message in text
@@ -68,10 +68,10 @@ def test_several_regions_allow_placement_by_name_or_label(
     assert region_choices(session) == ["", "country=de", "country=es", "berlin", "madrid", REGION]
     for name, choice in (("anywhere", ""), ("german", "country=de"), ("named", "madrid")):
         Cluster.objects.filter(organization=alice.organization).update(lifecycle="deleted")
-        session.post(page("cluster_new"), {**form_data, "name": name, "region": choice})
+        session.confirm(page("cluster_new"), {**form_data, "name": name, "region": choice})
     placements = {row.name: row.region_id for row in clusters(alice)}
     assert placements == {"anywhere": "berlin", "german": "berlin", "named": "madrid"}
-    refused = session.post(page("cluster_new"), {**form_data, "region": "country=es"})
+    refused = session.confirm(page("cluster_new"), {**form_data, "region": "country=es"})
     assert "No region can accept this cluster." in refused.content.decode()
     assert "madrid: it has been in maintenance since" in refused.content.decode()
 
@@ -104,7 +104,7 @@ def test_region_notices_appear_on_the_list_and_the_cluster_page(
 def test_a_duplicate_name_is_a_field_error(
     browser: Browser, alice: Person, orders: ClusterDetail, form_data: dict[str, str]
 ) -> None:
-    response = browser(alice).post(page("cluster_new"), {**form_data, "name": "orders"})
+    response = browser(alice).confirm(page("cluster_new"), {**form_data, "name": "orders"})
     assert "You already have a cluster named “orders”" in response.context["form"].errors["name"][0]
 
 
@@ -112,8 +112,8 @@ def test_exceeding_the_plan_limit_shows_an_error(
     browser: Browser, alice: Person, orders: ClusterDetail, form_data: dict[str, str]
 ) -> None:
     session = browser(alice)
-    session.post(page("cluster_new"), form_data)
-    response = session.post(page("cluster_new"), {**form_data, "name": "third"})
+    session.confirm(page("cluster_new"), form_data)
+    response = session.confirm(page("cluster_new"), {**form_data, "name": "third"})
     assert "Your plan includes 2 clusters" in response.content.decode()
     assert clusters(alice).count() == 2
 
@@ -126,7 +126,7 @@ def test_the_preview_writes_nothing(browser: Browser, alice: Person, form_data: 
 
 
 def test_the_preview_works_without_javascript(browser: Browser, alice: Person, form_data: dict[str, str]) -> None:
-    text = browser(alice).post(page("cluster_new"), {**form_data, "foresee": "yes"}).content.decode()
+    text = browser(alice).confirm(page("cluster_new"), {**form_data, "foresee": "yes"}).content.decode()
     assert "Prepare the engine release" in text
     assert not clusters(alice).exists()
 
@@ -205,7 +205,7 @@ def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders:
     text = session.get(url).text
     assert (">Preview<" in text, ">check the sender keys<" in text) == (True, change == "revoke-access")
     assert operations(alice).count() == 1
-    response = session.post(url, {"generation": orders.row.spec_generation})
+    response = session.confirm(url, {"generation": orders.row.spec_generation})
     assert response.headers["Location"] == page("cluster", orders.row.pk)
     assert operations(alice).count() == 2
 
@@ -228,10 +228,10 @@ def test_a_stale_generation_is_rejected_and_refreshed(browser: Browser, alice: P
 def test_deleting_needs_the_name(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session, url = browser(alice), page("cluster_delete", orders.row.pk)
     assert "Its data is kept until" in session.get(url).content.decode()
-    response = session.post(url, {"generation": 1, "typed_name": "order"})
+    response = session.confirm(url, {"generation": 1, "typed_name": "order"})
     assert "The name does not match" in response.content.decode()
     assert 'value="order"' in response.content.decode()
-    session.post(url, {"generation": 1, "typed_name": "orders"})
+    session.confirm(url, {"generation": 1, "typed_name": "orders"})
     assert clusters(alice).get().lifecycle == "deleted"
 
 
@@ -244,7 +244,7 @@ def test_a_deletion_can_be_undone_during_the_undo_window(
     assert "Deletion scheduled" in text
     assert "will be permanently deleted on" in text
     assert page("cluster_suspend", orders.row.pk) not in text
-    session.post(page("cluster_restore", orders.row.pk), {"generation": 2})
+    session.confirm(page("cluster_restore", orders.row.pk), {"generation": 2})
     assert clusters(alice).get().lifecycle == "running"
 
 

@@ -48,7 +48,7 @@ def test_a_new_cluster_offers_its_first_credential_and_shows_the_secret_once(bro
 
 def test_the_creator_gets_a_credential_only_by_asking_for_it(browser, alice, form_data) -> None:
     session = browser(alice)
-    url = session.post(page("cluster_new"), form_data)["Location"] + "/connect"
+    url = session.confirm(page("cluster_new"), form_data)["Location"] + "/connect"
     waiting = text_of(session, url)
     assert ("Start the engine" in waiting, OFFER in waiting) == (True, False)
     Cluster.objects.update(endpoint_grpc="payments.nowhere.example:26500")

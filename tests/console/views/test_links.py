@@ -49,7 +49,7 @@ def test_a_link_uses_the_role_in_its_organization(
     browser: Browser, acorn: Organization, charlie: Person, orders: ClusterDetail
 ) -> None:
     make_membership(acorn, user=charlie.user, role="viewer")
-    assert browser(charlie).post(page("cluster_suspend", orders.row.pk), {"generation": 1}).status_code == 403
+    assert browser(charlie).confirm(page("cluster_suspend", orders.row.pk), {"generation": 1}).status_code == 403
 
 
 def test_a_form_posts_to_the_organization_it_was_opened_in(
@@ -58,8 +58,8 @@ def test_a_form_posts_to_the_organization_it_was_opened_in(
     (form_data["in_organization"],) = re.findall(
         r'"in_organization" value="(.+?)"', text_of(browser(alice), page("cluster_new"))
     )
-    assert browser(charlie).post(page("cluster_new"), form_data).status_code == 404
-    switched.post(page("cluster_new"), form_data)
+    assert browser(charlie).confirm(page("cluster_new"), form_data).status_code == 404
+    switched.confirm(page("cluster_new"), form_data)
     assert Cluster.objects.get().organization == alice.organization
 
 

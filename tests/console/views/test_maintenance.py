@@ -27,7 +27,7 @@ def test_a_team_sees_postpones_and_applies_maintenance_in_the_console(browser, a
     assert all(it in shown for it in ("Sat, 23:30 to 01:00, Asia/Tokyo", "A &lt;fix&gt;", "2080-01-31", "Postpone to"))
     assert "was postponed" in session.post(page("maintenance_postpone", *ids), follow=True).text
     assert "Create a backup" in text_of(session, page("maintenance_apply", *ids))
-    session.post(page("maintenance_apply", *ids))
+    session.confirm(page("maintenance_apply", *ids))
     assert "It has started" in text_of(session, url)
 
 

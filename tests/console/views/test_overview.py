@@ -67,7 +67,7 @@ def test_a_production_cluster_from_the_console_is_protected_and_alerts_its_creat
     for stage, is_guarded in (("prod", True), ("stage", False)):
         data = form_data | {"name": stage, "stage": stage}
         assert ("You get its alerts" in session.post(page("cluster_preview"), data).text) is is_guarded
-        session.post(page("cluster_new"), data)
+        session.confirm(page("cluster_new"), data)
         assert guards_of(bob, stage) == (is_guarded, is_guarded)
 
 

@@ -100,7 +100,7 @@ def test_the_archive_is_turned_on_after_a_preview(browser: Browser, alice: Perso
     text = text_of(session, url)
     assert '<option value="7" selected>7 days</option>' in text
     assert "Downtime:" in text
-    response = session.post(url, {"generation": 1, "archive_days": 14}, follow=True)
+    response = session.confirm(url, {"generation": 1, "archive_days": 14}, follow=True)
     assert response.redirect_chain == [(page("cluster", healthy.pk), 302)]
     assert "Set point-in-time recovery" in response.content.decode()
     assert "The log is kept for 14 days." in text_of(session, page("cluster_backups", healthy.pk))
@@ -127,8 +127,8 @@ def test_the_preview_says_what_restarts_and_what_is_lost(
 
 def test_changing_only_the_days_leads_back_to_the_backups(browser: Browser, alice: Person, archived: Cluster) -> None:
     session, url = browser(alice), page("cluster_archive", archived.pk)
-    assert session.post(url, {"generation": 1, "archive_days": 36}).status_code == 422
-    response = session.post(url, {"generation": 1, "archive_days": 1}, follow=True)
+    assert session.confirm(url, {"generation": 1, "archive_days": 36}).status_code == 422
+    response = session.confirm(url, {"generation": 1, "archive_days": 1}, follow=True)
     assert response.redirect_chain == [(page("cluster_backups", archived.pk), 302)]
     assert "The log is kept for 1 day." in response.content.decode()
 
@@ -139,7 +139,7 @@ def test_a_developer_can_only_raise_the_days(
 ) -> None:
     session, data = browser(make_person(acorn, role=Role.DEVELOPER)), {"generation": 1, "archive_days": days}
     for name in ("cluster_archive_preview", "cluster_archive"):
-        assert ("Ask an owner or admin" in session.post(page(name, archived.pk), data).text) == (days != kept)
+        assert ("Ask an owner or admin" in session.confirm(page(name, archived.pk), data).text) == (days != kept)
     assert Cluster.objects.get(pk=archived.pk).archive_days == kept
 
 
@@ -199,7 +199,7 @@ def test_a_failing_store_is_explained_on_every_page_that_needs_it(
         session.post(restore_url(archived, at), {"generation": 1, "typed_name": "orders"}),
         session.get(copy_url(archived.pk, at)),
         session.post(page("cluster_preview"), copy_data(archived, at)),
-        session.post(page("cluster_new"), copy_data(archived, at)),
+        session.confirm(page("cluster_new"), copy_data(archived, at)),
     ):
         assert words_of(response.content).count("The backup store is not available. Nothing was changed") == 1
     assert not Backup.objects.exists()
@@ -290,10 +290,10 @@ def test_restoring_a_time_needs_the_name(browser: Browser, alice: Person, archiv
     assert "Can be undone only as far as the log archive reaches." in text
     assert "all later changes are removed from the cluster" in text
     assert "Cannot be undone" not in text
-    assert "Type “orders” to replace its data" in session.post(url, {"generation": 1, "typed_name": "x"}).text
-    assert "has changed since you read it" in session.post(url, {"generation": 9, "typed_name": "orders"}).text
+    assert "Type “orders” to replace its data" in session.confirm(url, {"generation": 1, "typed_name": "x"}).text
+    assert "has changed since you read it" in session.confirm(url, {"generation": 9, "typed_name": "orders"}).text
     assert set(fake.store.objects) == stored
-    response = session.post(url, {"generation": 1, "typed_name": "orders"}, follow=True)
+    response = session.confirm(url, {"generation": 1, "typed_name": "orders"}, follow=True)
     assert response.redirect_chain == [(page("cluster", archived.pk), 302)]
     assert "Restore to a point in time" in response.text
     assert f"Being restored from the point in time {format_time(minute(30.5))}" in words_of(response.content)
@@ -331,9 +331,9 @@ def test_a_copy_is_created_as_of_a_time(browser: Browser, alice: Person, archive
     assert f"a copy of “orders” as of {format_time(minute(30))}" in words_of(response.content)
     form_data = {field.name: field.value() or "" for field in response.context["form"]}
     assert "Download the backup" in session.post(page("cluster_preview"), form_data).text
-    assert "Download the backup" in session.post(page("cluster_new"), form_data | {"foresee": "yes"}).text
+    assert "Download the backup" in session.confirm(page("cluster_new"), form_data | {"foresee": "yes"}).text
     assert not Backup.objects.exists()
-    session.post(page("cluster_new"), form_data)
+    session.confirm(page("cluster_new"), form_data)
     assert Cluster.objects.get(name="orders copy").data_source == Backup.objects.get(as_of=minute(30))
 
 

@@ -52,7 +52,7 @@ def test_an_incident_is_found_and_retried_from_its_caller(browser, alice, orders
     address, element = re.search(
         r'action="([^"]+/retry[^"]+)".*?name="element" value="(\w+)"', text, re.DOTALL
     ).groups()
-    repair = user.post(address, {"element": element})["Location"].rpartition("/")[2]
+    repair = user.confirm(address, {"element": element})["Location"].rpartition("/")[2]
     wait_for(
         lambda: view_engine.request("GET", f"/view/v1/repairs/{repair}").json()["succeeded_count"] == 1,
         seconds=60,

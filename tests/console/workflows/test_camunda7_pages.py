@@ -7,6 +7,7 @@ import pytest
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tests.camunda7_models import EXTERNAL, FORM, write_process
+from tests.conftest import read_preview_id
 from tests.factories import unique
 from tests.provisioning.rows import make_healthy
 from tests.views import view_engine
@@ -44,7 +45,7 @@ def read_variables(engine, key):
 
 
 def submit(shown, **typed):
-    fields = {it.name: it.value() or "" for it in shown.context["form"]}
+    fields = {it.name: it.value() or "" for it in shown.context["form"]} | {"preview_id": read_preview_id(shown.text)}
     return shown.client.post(shown.wsgi_request.get_full_path(), fields | typed)
 
 

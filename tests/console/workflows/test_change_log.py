@@ -1,9 +1,11 @@
 """The change log and its undo, in the console and by REST, with a real engine behind them."""
 
 import re
+from base64 import b64encode
+from uuid import uuid4
 
 import pytest
-from django.utils.html import strip_tags
+from django.utils.html import escape, strip_tags
 
 from console.workflows.change_log import SETTING_PAGES
 from provisioning.models import Cluster
@@ -11,10 +13,11 @@ from provisioning.workflows.contract import ROUTES, members_of
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tenants.selectors import actor_names
+from tests.conftest import read_preview_id
 from tests.console.pages import text_of
 from tests.factories import make_credential, make_person
 from tests.provisioning.rows import make_healthy
-from tests.views import ORDER_MODEL_BODY, view_engine
+from tests.views import MODEL, ORDER_MODEL_BODY, view_engine
 
 __all__ = ["view_engine"]
 
@@ -255,16 +258,15 @@ def test_an_undo_says_that_it_takes_only_a_part_of_a_later_change_back(call, vie
     assert "What those changes did to other fields stays." in shown
 
 
-def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, browser, bob):
+def test_undoing_the_latest_deployment_warns_of_no_later_work(call, view, view_engine, browser, bob):
     session = browser(bob)
     first = view_engine.deploy("returned")
     view_engine.deploy("returned")
-    shown = session.get(session.get(f"{view}/changes/{find_latest(call)['id']}").context["undo_url"]).context
-    (file,) = shown["files"]
-    assert "This file is version 1" in file["warnings"][0]["message"]
-    fields = {it: file[it] for it in ("name", "content_base64")}
+    url = session.get(f"{view}/changes/{find_latest(call)['id']}").context["undo_url"]
+    shown = text_of(session, url)
+    assert ("From version 2 to 3" in shown, "later" in strip_tags(shown)) == (True, False)
 
-    session.post(f"{view}/deploy", fields | {"preview_id": shown["preview"]["preview_id"], "note": "Too slow"})
+    session.post(url, {"preview_id": read_preview_id(shown), "note": "Too slow"})
 
     (version,) = find_latest(call)["versions"]
     assert (
@@ -275,18 +277,30 @@ def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, br
     assert "Too slow" in listed
 
 
-def test_the_undo_page_of_a_deployment_leads_to_the_usual_preview(call, view, view_engine, browser, bob):
+def test_an_undo_names_the_models_that_stay_and_only_the_later_work(call, view, view_engine, api, browser, bob):
+    def deploy(*process_ids):
+        texts = {f"{it}.bpmn": MODEL.format(process_id=it, revision=uuid4()) for it in process_ids}
+        files = [{"name": name, "content_base64": b64encode(text.encode()).decode()} for name, text in texts.items()]
+        return call("deploy_models", body={"files": files})["items"]
+
+    deploy("led")
+    _, added = deploy("led", "nightly")
+    url = f"{view}/changes/{find_latest(call)['id']}/undo"
+    deploy("led")
     session = browser(bob)
-    view_engine.deploy("led")
-    view_engine.deploy("led")
-    change_id = find_latest(call)["id"]
 
-    for send in (session.get, session.post):
-        shown = send(f"{view}/changes/{change_id}/undo", follow=True).text
+    shown = text_of(session, url)
 
-        assert "Preview the deployment" in shown
-        assert "This file is version 1" in shown
-        assert find_latest(call)["id"] == change_id
+    twin = api(bob).post(f"/api/v1{url}?dry_run=true", {}, format="json").json()
+    assert twin["staying_models"] == [{"kind": "process", "id": "nightly", "resource_key": added["resource_key"]}]
+    (warning,) = twin["preview"]["files"][0]["warnings"]
+    assert warning["message"] == "This also undoes the later work of version 3 of 'led'."
+    assert all(escape(it) in shown for it in [*twin["warnings"], warning["message"]])
+    assert "stay deployed: &#x27;nightly&#x27;" in shown
+    for text in (shown, session.post(url, {"preview_id": read_preview_id(shown)}).text):
+        assert f"{view}/pause-process?name=nightly" in text
+        assert f"{view}/resources/{added['resource_key']}/delete" in text
+    assert "Deployed</h1>" in text
 
 
 def test_a_deployment_is_undone_by_rest_only_as_previewed(view, view_engine, api, bob):
@@ -303,7 +317,7 @@ def test_a_deployment_is_undone_by_rest_only_as_previewed(view, view_engine, api
 
 def test_undoing_a_first_deployment_deletes_its_version(call, view, view_engine, browser, bob):
     view_engine.deploy("mistake")
-    browser(bob).post(f"{view}/changes/{find_latest(call)['id']}/undo")
+    browser(bob).confirm(f"{view}/changes/{find_latest(call)['id']}/undo")
     assert call("list_resources", body={"id": "mistake"})["items"] == []
     assert find_latest(call)["differences"] == [{"name": "Version of process mistake", "before": "1", "after": None}]
 

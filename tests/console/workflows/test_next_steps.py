@@ -24,7 +24,7 @@ def main_links(html):
 def test_only_the_first_form_folds_its_sizes(browser, alice, form_data):
     user = browser(alice)
     assert "Compare all" in text_of(user, page("cluster_new"))
-    user.post(page("cluster_new"), form_data)
+    user.confirm(page("cluster_new"), form_data)
     assert "Compare all" not in text_of(user, page("cluster_new"))
 
 

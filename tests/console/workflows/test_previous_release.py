@@ -9,6 +9,7 @@ from django.urls import get_resolver
 
 from embedded.home import locate
 from provisioning.models import Cluster
+from tests.conftest import read_preview_id
 from tests.console.pages import page
 from tests.decision_models import GOLD, PRICING
 from tests.engine_releases import LAST_COMMITS, OLDER_RELEASE
@@ -81,7 +82,7 @@ def test_only_plain_webhooks_take_alerts(browser, alice, root, engine):
 def test_an_instance_can_be_repaired(browser, alice, root, engine):
     user, key = browser(alice), engine.start("orders")
     for action in ("retry?process=orders", f"set_variables?instance={key}", f"cancel?instance={key}"):
-        response = user.post(f"{root}/view/repairs/new/{action}", {"name": "total", "value": "6"}, follow=True)
+        response = user.confirm(f"{root}/view/repairs/new/{action}", {"name": "total", "value": "6"}, follow=True)
         assert (response.status_code, len(response.redirect_chain)) == (200, 1), action
 
 
@@ -96,5 +97,5 @@ def test_a_bulk_change_shows_the_old_values_of_the_history(browser, alice, root,
     assert single.context["form"]["value"].value() == "80.75"
     shown = user.post(url, {"name": "amount", "value": "1"})
     assert ">70.25<" in shown.text
-    fields = {it.name: it.value() or "" for it in shown.context["form"]}
+    fields = {it.name: it.value() or "" for it in shown.context["form"]} | {"preview_id": read_preview_id(shown.text)}
     assert user.post(url, fields | {"replaces_all": "on"}).status_code == 302

@@ -72,7 +72,7 @@ def test_a_step_says_what_happened_and_who_intervened(
     assert "There is a variable “amount”" in user.post(retry, {"name": "Amount", "value": "6"}).content.decode()
     assert user.post(retry, {"name": "Amount", "value": "6", "is_new_name": "on"}).status_code == 302
     wait_for_words(user, step, "Incidents Ended")
-    user.post(f"{view}/repairs/new/cancel?instance={key}")
+    user.confirm(f"{view}/repairs/new/cancel?instance={key}")
     shown = wait_for_words(user, step, f"Cancelled by {alice.user.email}")
     for part in ('amount "<i>five"', "Not set 6", "1. Failed", "out of boxes", f"Job type{process}"):
         assert part in shown

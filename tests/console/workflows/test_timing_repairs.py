@@ -7,6 +7,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
+from tests.conftest import read_preview_id
 from tests.console.pages import text_of
 from tests.console.workflows.served_cluster import cluster, view
 from tests.views import view_engine
@@ -40,12 +41,16 @@ def take(engine, job_type):
 
 
 def read_fields(response):
-    return {it.name: it.value() for it in response.context["form"] if it.value()}
+    fields = {it.name: it.value() for it in response.context["form"] if it.value()}
+    return fields | {"preview_id": read_preview_id(response.text)}
 
 
-def confirm(client, url, **fields):
-    """Submit a repair's form as its page has filled it, and return the page that shows its end."""
+def confirm(client, url, warning="", **fields):
+    """Submit a repair's form as its page has filled it, accept a warning, and return the page that shows its end."""
     response = client.post(url, read_fields(client.get(url)) | fields)
+    if warning:
+        assert warning in response.text
+        response = client.post(url, read_fields(response))
     assert response.status_code == 302, response.context["form"].errors
 
     def has_ended():
@@ -157,7 +162,9 @@ def test_a_move_names_the_called_instances_that_it_leaves_out_or_takes_the_tree(
     sent_twice = read_fields(client.get(f"{url}?instance={caller}")) | {"timer": "limit", "later": "1 h"}
     for _ in range(2):
         assert left_out in confirm(client, f"{url}?instance={caller}", **sent_twice)
-    assert "leaves out" not in confirm(client, f"{url}?instance={called}", timer="*", later="2 h")
+    assert "leaves out" not in confirm(
+        client, f"{url}?instance={called}", "This moves 2 timers", timer="*", later="2 h"
+    )
 
     after = read_due_times(api(bob), view, caller, called)
     assert after == [before[0] + timedelta(hours=3), before[1] + timedelta(hours=2)]
@@ -169,10 +176,22 @@ def test_a_resumption_counts_the_overdue_timers_and_can_shift_them(view, view_en
     confirm(client, f"{view}/repairs/new/suspend?instance={caller}")
     url = f"{view}/repairs/new/resume?instance={called}"
     assert "would fire" not in text_of(client, url)
-    confirm(client, f"{view}/repairs/new/move_timer?instance={caller}", timer="limit", earlier="4 days")
+    confirm(
+        client,
+        f"{view}/repairs/new/move_timer?instance={caller}",
+        "The new time has passed",
+        timer="limit",
+        earlier="4 days",
+    )
     wait_for(lambda: "would fire 1 overdue timer" in text_of(client, url) or None, seconds=60, what="The warning")
     before = read_due_times(api(bob), view, caller, called)
-    confirm(client, f"{view}/repairs/new/move_timer?instance={caller}", timer="limit", later="1 day")
+    confirm(
+        client,
+        f"{view}/repairs/new/move_timer?instance={caller}",
+        "The new time has passed",
+        timer="limit",
+        later="1 day",
+    )
 
     confirm(client, url, shift_timers="on")
 

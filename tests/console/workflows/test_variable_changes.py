@@ -4,6 +4,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
+from tests.conftest import read_preview_id
 from tests.console.pages import page
 from tests.engine_releases import OLDER_RELEASE
 from tests.factories import unique
@@ -30,7 +31,7 @@ def process(view_engine):
 
 def submit(shown, **typed):
     """Send a page's form as it stands, with these entries."""
-    fields = {it.name: it.value() or "" for it in shown.context["form"]}
+    fields = {it.name: it.value() or "" for it in shown.context["form"]} | {"preview_id": read_preview_id(shown.text)}
     return shown.client.post(shown.wsgi_request.get_full_path(), fields | typed)
 
 

@@ -58,7 +58,7 @@ def keys_in(text):
 
 
 def repair(user, url, wanted, **fields):
-    response = user.post(url, fields)
+    response = user.confirm(url, fields)
     assert response.status_code == 302, response.content
     return wait_for_text(user, response["Location"], wanted)
 
@@ -194,7 +194,7 @@ def test_a_repair_asks_again_if_more_instances_match_than_it_has_shown(user, vie
     url = f"{view}/repairs/new/cancel?process={process}&state=incident"
     assert 'name="shown_count" value="1"' in text_of(user, url)
     view_engine.fail_job(process)
-    refused = user.post(url, {"shown_count": 1}).content.decode()
+    refused = user.post(url, {"shown_count": 1, "preview_id": "unidentified"}).content.decode()
     assert "2 instances match now, which is more than the confirmed 1" in refused
     assert 'name="shown_count" value="2"' in refused
     assert keys_in(text_of(user, f"{view}/instances?process={process}")) == keys[::-1]
@@ -279,7 +279,7 @@ def test_the_finder_keeps_a_process_if_the_search_for_values_gives_up(user, view
 def test_stop_reaches_the_view(alice, user, view, view_engine, process):
     view_engine.start(process)
     view_engine.fail_job(process)
-    progress = user.post(f"{view}/repairs/new/retry?process={process}")["Location"]
+    progress = user.confirm(f"{view}/repairs/new/retry?process={process}")["Location"]
     assert "Stop batch operation" not in repair(user, f"{progress}/stop", "1 of 1 is finished")
     assert AuditEvent.objects.for_organization(alice.organization.pk).filter(action="cluster.repair_stopped").exists()
 
@@ -387,7 +387,7 @@ def test_each_list_says_when_it_has_changed_and_only_then(user, view, view_engin
     view_engine.start(process)
     view_engine.fail_job(process)
     view_engine.command("messages/publication", {"name": "other", "correlationKey": "o-9", "timeToLive": 60_000})
-    user.post(f"{view}/repairs/new/cancel?instance={view_engine.start(process)}")
+    user.confirm(f"{view}/repairs/new/cancel?instance={view_engine.start(process)}")
     assert [path for path in paths if not has_changed(path)] == []
 
 

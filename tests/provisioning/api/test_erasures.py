@@ -47,9 +47,9 @@ def test_the_console_erases_after_a_confirmation_and_the_audit_trail_only_counts
     assert KEY not in preview
     assert "No instance has" not in preview
     assert "No instance has" in pages.post(form, {"business_key": KEY.upper()}).text
-    assert "Nothing was changed" in pages.post(form, fields | {"confirmed": 1}).text
+    assert "Nothing was changed" in pages.confirm(form, fields).text
 
-    report = pages.post(form, fields | {"confirmed": 1, "cancel_running": "on"}).url
+    report = pages.confirm(form, fields | {"cancel_running": "on"}).url
 
     wait_for(lambda: client.get(f"/api/v1{report}").json()["erased_at"], seconds=60, what="The erasure")
     assert client.get(f"/api/v1{view}/instances/{instance['key']}").status_code == 404
@@ -170,8 +170,8 @@ def test_the_console_offers_to_keep_evaluations_that_match_by_chance(view, view_
     preview = pages.post(form, {"business_key": "10"}).text
     assert all(f"required>{choice} 1 decision evaluation" in preview for choice in ("Erase", "Keep"))
 
-    report = pages.post(form, {"business_key": "10", "confirmed": 0, "keep_evaluations": "on"}).url
+    report = pages.confirm(form, {"business_key": "10", "keep_evaluations": "on"}).url
 
     assert api(alice).get(f"/api/v1{report}").json()["evaluation_count"] == 0
-    report = pages.post(form, {"business_key": "10", "confirmed": 0, "keep_evaluations": ""}).url
+    report = pages.confirm(form, {"business_key": "10", "keep_evaluations": ""}).url
     assert api(alice).get(f"/api/v1{report}").json()["evaluation_count"] == 1

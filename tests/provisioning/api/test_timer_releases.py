@@ -48,7 +48,7 @@ def test_a_member_releases_the_timers_of_a_problem(second_cell, cluster, browser
     preview = api(bob).post(f"/api/v1{view}/timers/release?dry_run=true", {"process_id": "orders"}, format="json")
     assert preview.json()["count"] == 1
 
-    page = client.post(address, follow=True)
+    page = client.confirm(address, follow=True)
 
     assert "The engine has released 1 timer." in page.text
     assert "Timer released" in text_of(client, f"{view}/instances/{key}")

@@ -1,7 +1,7 @@
 """The requests and responses of the change log."""
 
 from datetime import datetime
-from typing import Annotated, Final, TypeAlias, TypedDict
+from typing import Annotated, Final, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
@@ -82,12 +82,21 @@ class UndoStep(TypedDict):
     if_match: str | None
 
 
+class StayingModel(TypedDict):
+    """A model that a deployment has added beside new versions of others. Its undo leaves it deployed."""
+
+    kind: Annotated[str, about("`process`, `dmn` or `form`.")]
+    id: str
+    resource_key: str
+
+
 class UndoPlan(TypedDict):
     """What undoing a change would do now."""
 
     refusal: Annotated[str | None, about("Why the change cannot be undone, and what you can do instead.")]
     differences: list[ValueDifference]
     warnings: list[str]
+    staying_models: NotRequired[list[StayingModel]]
     steps: list[UndoStep]
     preview_id: str
 

@@ -10,12 +10,14 @@ from flowplane_engine.core.commands.change_log import TENANT_SUFFIX, name_versio
 from flowplane_engine.core.commands.cluster_variables import NO_VERSION, version_of
 from flowplane_engine.core.records.changes import Change, ChangeKind, Fields
 from flowplane_engine.core.records.requests import ClusterVariable
+from flowplane_engine.previews.changes import show_text
+from flowplane_engine.previews.schemas import KINDS
 from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.view.stalls.stall import count_of
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
-    from flowplane_engine.view.change_log.schemas import UndoPlan, UndoStep, ValueDifference
+    from flowplane_engine.view.change_log.schemas import StayingModel, UndoPlan, UndoStep, ValueDifference
 
 _OUTBOUND: Final = (ChangeKind.WEBHOOK, ChangeKind.EXPORT, ChangeKind.SOURCE, ChangeKind.SENDER_KEY)
 # These stand for a part of a secret, and no request takes them.
@@ -86,12 +88,37 @@ def plan_undo(change: Change, current: Current, later: list[Change]) -> UndoPlan
         warnings.append("Only the fields in this preview go back. What those changes did to other fields stays.")
     if change.sets_secret and wanted is not None:
         warnings.append("Secrets and URLs stay as they are, because the change log does not keep them.")
-    if change.before and not all(it.previous_key for it in change.versions):
-        warnings.append("Models that had no earlier version stay deployed.")
+    if staying := _list_staying(change, current.fields or {}):
+        warnings.append(_warn_of_staying(staying))
     if effect := _EFFECTS.get(steps[0]["operation"]):
         warnings.append(effect)
     preview_id = make_etag((change.id, current, [it.id for it in later])).strip('"')
-    return {"refusal": None, "differences": differences, "warnings": warnings, "steps": steps, "preview_id": preview_id}
+    return {
+        "refusal": None,
+        "differences": differences,
+        "warnings": warnings,
+        "staying_models": staying,
+        "steps": steps,
+        "preview_id": preview_id,
+    }
+
+
+def _list_staying(change: Change, current: Fields) -> list[StayingModel]:
+    """If all were first versions, the undo deletes them instead."""
+    added = [it for it in change.versions if change.before and not it.previous_key]
+    return [
+        {"kind": KINDS[it.kind], "id": it.model_id, "resource_key": str(it.key)}
+        for it in added
+        if it.kind in KINDS and name_version(it.kind, it.model_id) in current
+    ]
+
+
+def _warn_of_staying(models: list[StayingModel]) -> str:
+    names = ", ".join(repr(show_text(it["id"])) for it in models)
+    warning = f"Models that had no earlier version stay deployed: {names}."
+    if any(it["kind"] == "process" for it in models):
+        return f"{warning} Such a process can still start instances, also by its timers, until you pause or delete it."
+    return warning
 
 
 def _list_changed(before: Fields | None, after: Fields | None) -> set[str]:
