@@ -21,6 +21,7 @@ from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console.context import VIEW_ACTOR_KEY
 from console.views.links import follow_link, follow_named
 from provisioning.selectors.costs import SizeOffers, size_offers
+from provisioning.workflows.calls import Refresh, refreshing
 from tenants.actor import Actor
 from tenants.auth import actor_of, raise_unmet_requirement, take_slot
 from tenants.errors import RequirementUnmet
@@ -46,6 +47,14 @@ def _call_as(
         request.META.pop(VIEW_ACTOR_KEY, None)
 
 
+def _read_refresh(request: HttpRequest) -> Refresh | None:
+    """Whatever htmx reads is the page's own refresh, unless live.js says that a person has asked for it."""
+    cause = request.headers.get("Request-Cause")
+    if request.method != "GET" or "HX-Request" not in request.headers or cause == "input":
+        return None
+    return Refresh.ATTENDED if cause == "attended-refresh" else Refresh.UNATTENDED
+
+
 def user_page(view: ActorView[_P]) -> PlainView[_P]:
     """Decorate a view that requires a signed-in user, with or without an organization."""
 
@@ -54,7 +63,8 @@ def user_page(view: ActorView[_P]) -> PlainView[_P]:
         try:
             actor = actor_of(request)
             take_slot(actor)
-            response = _call_as(view, request, actor, *args, **kwargs)
+            with refreshing(_read_refresh(request)):
+                response = _call_as(view, request, actor, *args, **kwargs)
         except RequirementUnmet as unmet:
             response = render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
         if not response.has_header("Cache-Control"):

@@ -18,7 +18,7 @@ def _counter(permission: Permission, mark: str, ask: Callable[[ViewPage], Json])
     @require_GET
     @view_page(permission)
     def count(page: ViewPage) -> HttpResponse:
-        # Every page of a cluster asks regularly, so an open page of settings would otherwise keep it awake and billed.
+        # A number on a tab is never worth a wake.
         page.view_tokens = ViewTokens(is_passive=True)
         try:
             total = ask(page)["total"]

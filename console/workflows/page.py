@@ -25,7 +25,7 @@ from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, is_at_least, supports
 from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.calls import Restarting, ViewTokens
+from provisioning.workflows.calls import Asleep, Restarting, ViewTokens
 from provisioning.workflows.contract import ROUTES, members_of
 from provisioning.workflows.earlier_releases import can_use
 from provisioning.workflows.filters import tells_errors_apart
@@ -198,7 +198,11 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
                     return HttpResponse(status=HTTPStatus.NO_CONTENT)
                 # An open page keeps what it shows, and says that it is no longer updated.
                 status = HTTPStatus.OK if page.is_refresh else error.http_status
-                context = {"problem": error.message, "status": error.http_status}
+                context = {
+                    "problem": error.message,
+                    "status": error.http_status,
+                    "is_asleep": isinstance(error, Asleep),
+                }
                 cause = {"is_restarting": isinstance(error, Restarting), "lacks_feature": isinstance(error, NoView)}
                 return page.render("problem", context | cause, status)
 

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import replace
+from enum import Enum, auto
 from http import HTTPStatus
 from typing import Any
 from uuid import UUID
@@ -72,6 +75,27 @@ class Asleep(ViewUnreachable):
     """The cluster sleeps, and this request is not worth waking it."""
 
 
+class Refresh(Enum):
+    """A request that a page has sent by itself. It neither wakes a cluster nor keeps it awake."""
+
+    ATTENDED = auto()
+    # Nobody has touched the page for minutes.
+    UNATTENDED = auto()
+
+
+_refresh: ContextVar[Refresh | None] = ContextVar("refresh", default=None)
+
+
+@contextmanager
+def refreshing(refresh: Refresh | None) -> Iterator[None]:
+    """Make every question in the block passive, unless `refresh` is None."""
+    token = _refresh.set(refresh)
+    try:
+        yield
+    finally:
+        _refresh.reset(token)
+
+
 class ViewTokens:
     """Lets one page's questions share a token, which costs a statement and a signature.
 
@@ -79,7 +103,7 @@ class ViewTokens:
     """
 
     def __init__(self, *, is_passive: bool = False) -> None:
-        self.is_passive = is_passive
+        self.is_passive = is_passive or _refresh.get() is not None
         self._issued: dict[tuple[Actor, UUID, bool], tuple[float, str]] = {}
 
     def provide(self, actor: Actor, cluster: ClusterDetail, *, with_identity: bool) -> str:
@@ -136,14 +160,21 @@ def send(
         cluster.situation, has_endpoint=bool(row.endpoint_grpc), since=route.since, lack=route.lack
     )
     policy.enforce(refusal)
-    if row.is_asleep and view_tokens and view_tokens.is_passive:
+    view_tokens = view_tokens or ViewTokens()
+    if row.is_asleep and view_tokens.is_passive:
         raise Asleep("This cluster is asleep. Open one of its workflow pages to wake it.")
+    if row.asleep_since and _refresh.get() is Refresh.UNATTENDED:
+        # Each new question would start its history again, and so put off its sleep.
+        raise Asleep("Nobody uses this cluster, so it is falling asleep. Open one of its workflow pages to use it.")
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
-    token = token or (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
+    token = token or view_tokens.provide(actor, cluster, with_identity=route.is_about_tasks)
     edge = settings.INTERNAL_EDGES.get(row.region_id)
-    timeouts = _WAKING_TIMEOUTS if row.is_asleep else TIMEOUTS
-    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=timeouts, region=row.region_id, edge=edge)
+    # A slow wake has its own circuit breaker, or it would keep calls away from the cluster that has woken.
+    timeouts, part = (_WAKING_TIMEOUTS, "wake") if row.is_asleep else (TIMEOUTS, "view")
+    client = ViewClient(
+        row.endpoint_grpc, authority=authority, timeouts=timeouts, region=row.region_id, part=part, edge=edge
+    )
     try:
         response = client.request(
             route.method, target, token=token, body=body, idempotency_key=idempotency_key, traceparent=traceparent
@@ -179,7 +210,9 @@ def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse)
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:
-    waking = "This cluster is waking up." if cluster.row.is_asleep else ""
+    # Its node answers Flowplane before it answers clients, and `asleep_since` lasts until it has served one.
+    is_waking = cluster.row.is_asleep or (cluster.row.asleep_since is not None and cluster.is_available)
+    waking = "This cluster is waking up." if is_waking else ""
     if cause := declaration_of(cluster.situation.operation).pause_notice or waking:
         return Restarting(f"{cause} Its workflows show again when its engine is ready.", internal=internal)
     return None

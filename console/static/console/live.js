@@ -16,6 +16,17 @@
     button?.setAttribute("aria-checked", !document.getElementById(button.dataset.pause).toggleAttribute("data-paused"));
   });
 
+  // The server takes a request for the page's own refresh, which is no use of a cluster, unless it says otherwise.
+  const ATTENDED_MILLISECONDS = 5 * 60_000;
+  let touchedAt = Date.now();
+  for (const name of ["pointerdown", "keydown", "wheel"]) {
+    document.addEventListener(name, () => { touchedAt = Date.now(); }, { passive: true });
+  }
+  document.addEventListener("htmx:configRequest", ({ detail }) => {
+    if (detail.triggeringEvent?.isTrusted && !detail.elt.hasAttribute("data-poll")) detail.headers["Request-Cause"] = "input";
+    else if (Date.now() - touchedAt < ATTENDED_MILLISECONDS) detail.headers["Request-Cause"] = "attended-refresh";
+  });
+
   document.addEventListener("htmx:beforeRequest", (event) => {
     const { elt } = event.detail;
     if (elt.hasAttribute("data-poll") && (document.hidden || elt.closest("[data-paused]"))) event.preventDefault();

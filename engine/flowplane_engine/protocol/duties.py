@@ -12,6 +12,7 @@ class Obstacle(StrEnum):
     """Why a node does not doze or sleep now, as its team reads it."""
 
     WORK = "It has had work recently, and sleeps only after a while without any."
+    SEARCH = "Somebody has recently opened one of its workflow pages, or has searched its history."
     START = "It was recently started, woken or allowed to sleep, and stays up for a while."
     QUESTION = (
         "Its history runs for about a minute, to answer a list, a scrape or a backup. That does not count as use."

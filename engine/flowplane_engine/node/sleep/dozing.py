@@ -213,12 +213,12 @@ class Dozer:
             self.save()
             self._listen_to_log()
 
-    def _note_work(self) -> None:
+    def _note_work(self, reason: Obstacle = Obstacle.WORK) -> None:
         self.record.worked_at = time.time()
-        self._obstacle = Obstacle.WORK
+        self._obstacle = reason
         self._is_work_done = False
         self._hold(schedule.DOZE_MINUTES)
-        self._note_use(time.time(), Obstacle.WORK)
+        self._note_use(time.time(), reason)
         self._node.idling.end()
 
     def _read_position(self) -> int:
@@ -265,7 +265,7 @@ class Dozer:
 
     def _intercept(self, call: ClientRequest) -> Response | None:
         if call.method != "GET" or PASSIVE_SCOPE not in (call.scopes or ()):
-            self._note_work()
+            self._note_work(Obstacle.SEARCH if call.method == "GET" else Obstacle.WORK)
             return None
         answer = self._answers.find(call)
         return answer if self.is_dozing else None

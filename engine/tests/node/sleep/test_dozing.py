@@ -212,6 +212,16 @@ def test_a_sender_with_a_key_waits_for_a_view_that_starts_slowly(tmp_path):
         assert counts_of(response.json()) == (1, 0)
 
 
+def test_a_search_is_not_given_as_work(node):
+    node.allow_dozing(3)
+    node.wait_for_doze()
+
+    with node.client() as client:
+        client.request("GET", "processes").raise_for_status()
+
+    assert node.watch("sleep")["reason"] == Obstacle.SEARCH
+
+
 def test_a_lists_question_is_not_given_as_work(node):
     with node.client() as client:
         client.deploy(ONE_TASK)
