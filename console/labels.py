@@ -325,7 +325,7 @@ def _pluralize(count: int, noun: str) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """Format seconds as 0.4 s, 12 s, 2 min 5 s, 1 h 3 min or 2 days."""
+    """Format seconds as 0.4 s, 12 s, 2 min 5 s, 1 h 3 min or 2 days 23 h."""
     if seconds < 10:
         return f"{seconds:.1f} s"
     whole = round(seconds)
@@ -337,7 +337,8 @@ def format_duration(seconds: float) -> str:
     hours, minutes = divmod(minutes, 60)
     if hours < 48:
         return f"{hours} h {minutes} min" if minutes else f"{hours} h"
-    return f"{hours // 24} days"
+    days, hours = divmod(hours, 24)
+    return f"{days} days {hours} h" if hours else f"{days} days"
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from uuid import UUID
 from django import forms
 
 from console.labels import STAGE_LABELS
+from flowplane_shared.folding import fold
 from tenants.limits import Limits
 
 
@@ -19,7 +20,7 @@ class AccessLimitsForm(forms.Form):
         self, *args: Any, clusters: Iterable[tuple[UUID, str]], limits: Limits | None = None, **kwargs: Any
     ) -> None:
         super().__init__(*args, **kwargs)
-        names = dict(sorted(clusters, key=lambda it: it[1].casefold()))
+        names = dict(sorted(clusters, key=lambda it: fold(it[1])))
         if limits:
             names |= {key: f"Deleted cluster {key}" for key in sorted(limits.clusters - names.keys())}
             self.initial = {**self.initial, "is_limited": True, **limits.to_json()}

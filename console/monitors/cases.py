@@ -8,6 +8,7 @@ from django.views.decorators.http import require_GET
 from common.errors import InvalidRequest
 from console.workflows.instances.timeline import draw_waits
 from console.workflows.page import ViewPage, view_page
+from flowplane_shared.folding import fold
 from tenants.roles import Permission
 
 _FILTERS = ("key", "activity", "last_activity", "variant", "stall")
@@ -29,7 +30,7 @@ def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
         "found": found,
         "wanted": wanted,
         "only": _ONLY,
-        "activities": sorted(activities, key=lambda it: it["name"].casefold()),
+        "activities": sorted(activities, key=lambda it: fold(it["name"])),
     }
     return page.render_list("monitors/cases", context, found)
 

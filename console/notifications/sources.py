@@ -101,7 +101,7 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
         else:
             url = reverse("console:api_credential", args=[row.pk])
         if expires_at > timezone.now():
-            yield Notification(key, f"{name} expires in {timeuntil(expires_at, depth=1)}", "waits", url)
+            yield Notification(key, f"{name} expires in {timeuntil(expires_at)}", "waits", url)
         else:
             yield Notification(f"{key}/expired", f"{name} has expired", "stops", url, at=expires_at)
 

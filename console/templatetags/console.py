@@ -199,7 +199,7 @@ def field(context: template.Context, bound: BoundField) -> dict[str, Any]:
 @register.filter
 def ago(moment: datetime) -> str:
     """Format a time relative to now, to the minute."""
-    return "just now" if timezone.now() - moment < timedelta(minutes=1) else f"{timesince(moment, depth=1)} ago"
+    return "just now" if timezone.now() - moment < timedelta(minutes=1) else f"{timesince(moment)} ago"
 
 
 @register.filter

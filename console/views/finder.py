@@ -22,6 +22,7 @@ from console.manual.pages import INDEX
 from console.navigation.links import Navigation, organization_url
 from console.navigation.tables import ACCOUNT_TABS, CLUSTER_TABS, ORGANIZATION_TABS
 from console.views.common import organization_page
+from flowplane_shared.folding import fold
 from provisioning import selectors, workflows
 from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
@@ -58,8 +59,8 @@ class FinderEntry:
 
     def matches(self, words: list[str]) -> bool:
         """Return whether each word occurs. An ID needs eight characters, or it would match short words by chance."""
-        text = f"{self.title} {self.place}".casefold()
-        keywords = self.keywords.casefold().split()
+        text = fold(f"{self.title} {self.place}")
+        keywords = fold(self.keywords).split()
         return all(word in text or word in keywords or _is_in_id(word, self.identifier) for word in words)
 
 
@@ -112,15 +113,15 @@ def search_view(actor: Actor, detail: ClusterDetail, query: str) -> dict[str, An
         if not _match(entries, query):
             return {"matches": [], "unsearched": detail.row.name, "reason": error.message}
     # A part of the cluster's name matches all its processes, which must not crowd out the one that is meant.
-    entries.sort(key=lambda entry: query.casefold() not in (entry.title.casefold(), entry.id.casefold()))
+    entries.sort(key=lambda entry: fold(query) not in (fold(entry.title), fold(entry.id)))
     return {"matches": _match(entries, query)}
 
 
 def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
-    words = query.casefold().split()
+    words = fold(query).split()
     matches = islice((entry for entry in entries if entry.matches(words)), _MAX_MATCHES)
     # The cluster “orders” comes before “orders copy”, although it is older.
-    return sorted(matches, key=lambda entry: entry.title.casefold() != query.casefold())
+    return sorted(matches, key=lambda entry: fold(entry.title) != fold(query))
 
 
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
@@ -180,9 +181,7 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
     clusters = _candidates(actor, query, current_id=request.GET.get("cluster", ""))
     for detail in clusters:
         # Only the tags that the query names, so that they explain the match.
-        tags = [
-            tag for tag in format_tags(detail.row.tags) if any(it in tag.casefold() for it in query.casefold().split())
-        ]
+        tags = [tag for tag in format_tags(detail.row.tags) if any(it in fold(tag) for it in fold(query).split())]
         yield FinderEntry(
             detail.row.name, ", ".join(["Cluster", *tags]), _url("cluster", detail.row.pk), str(detail.row.pk)
         )
@@ -212,13 +211,13 @@ def _candidates(actor: Actor, query: str, *, current_id: str) -> Sequence[Cluste
 
     Clusters whose names, tags and IDs contain the same words of the query match alike, so the newest are enough.
     """
-    words = query.casefold().split()
+    words = fold(query).split()
     alike: dict[tuple[tuple[bool, bool, bool], ...], list[UUID]] = {}
     chosen = []
     for cluster_id, name, tags in cluster_search_texts(actor):
-        identifier, folded = str(cluster_id), name.casefold()
+        identifier, folded = str(cluster_id), fold(name)
         group = alike.setdefault(
-            tuple((word in folded, word in tags.casefold(), _is_in_id(word, identifier)) for word in words), []
+            tuple((word in folded, word in fold(tags), _is_in_id(word, identifier)) for word in words), []
         )
         group.append(cluster_id)
         if len(group) <= _MAX_MATCHES or identifier == current_id:
@@ -267,7 +266,7 @@ def _with_id(actor: Actor, query: str) -> Iterator[FinderEntry]:
 
 
 def _is_in_id(word: str, identifier: str) -> bool:
-    return len(word) >= 8 and word in identifier.casefold()
+    return len(word) >= 8 and word in fold(identifier)
 
 
 def _url(page: str, *ids: UUID | str) -> str:

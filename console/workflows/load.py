@@ -14,10 +14,20 @@ from common.errors import NotFound
 from console.charts import ChartColumn, ColumnChart, draw_chart
 from console.context import reader_zone
 from console.workflows.page import Json, ViewPage, view_page
-from flowplane_shared.load import PERIOD_SECONDS, Bottleneck, LoadPeriod, explain_load, list_starts, read_period
+from flowplane_shared.load import (
+    DAY,
+    HOUR,
+    PERIOD_SECONDS,
+    Bottleneck,
+    LoadPeriod,
+    Span,
+    explain_load,
+    list_starts,
+    read_period,
+)
 from provisioning.errors import NoView
 
-_MINUTES_BETWEEN_TICKS = 360
+_MINUTES_BETWEEN_TICKS = {DAY: 360, HOUR: 15}
 
 
 def _show_ms(ms: int) -> str:
@@ -63,15 +73,20 @@ def show(page: ViewPage) -> HttpResponse:
 def plot_load(request: HttpRequest, load: Json) -> Json:
     """Return what `parts/load.html` shows of the engine's answer, or of a stored reading."""
     zone = reader_zone(request)
-    known = {period.start: period for period in map(read_period, load["periods"])}
-    day = {start: known.get(start) for start in list_starts(timezone.now().timestamp())}
+    day = _fill_span(load["periods"], DAY)
+    span = HOUR if request.GET.get("range") == "hour" and "minutes" in load else DAY
+    plotted = _fill_span(load["minutes"], HOUR) if span is HOUR else day
     recent = read_period(load["recent"]) if load["recent"] and load["recent"]["start"] else None
     lacks_nodes = bool(load["missing_nodes"])
     shown: Json = {
         "zone": zone,
+        "is_hour": span is HOUR,
+        "has_hour": "minutes" in load,
         "is_slow": recent and recent.bottleneck is not Bottleneck.NONE,
         "explanation": recent and (load.get("explanation") or explain_load(recent, lacks_nodes=lacks_nodes)),
-        "charts": [(it.title, recent and it.show(getattr(recent, it.name)), _plot(it, day, zone)) for it in _FIGURES],
+        "charts": [
+            (it.title, recent and it.show(getattr(recent, it.name)), _plot(it, plotted, span, zone)) for it in _FIGURES
+        ],
     }
     slow = [period for period in day.values() if period and period.bottleneck is not Bottleneck.NONE]
     if slow and not shown["is_slow"]:
@@ -81,14 +96,20 @@ def plot_load(request: HttpRequest, load: Json) -> Json:
     return shown
 
 
-def _plot(figure: _Figure, day: dict[int, LoadPeriod | None], zone: tzinfo) -> ColumnChart:
+def _fill_span(periods: list[Json], span: Span) -> dict[int, LoadPeriod | None]:
+    known = {period.start: period for period in map(read_period, periods)}
+    return {start: known.get(start) for start in list_starts(timezone.now().timestamp(), span)}
+
+
+def _plot(figure: _Figure, periods: dict[int, LoadPeriod | None], span: Span, zone: tzinfo) -> ColumnChart:
     columns = []
-    for place, (start, period) in enumerate(day.items()):
+    for place, (start, period) in enumerate(periods.items()):
         at = datetime.fromtimestamp(start, zone)
         parts = None
         if period:
             parts = {"bottleneck" if period.bottleneck in figure.bottlenecks else "": getattr(period, figure.name)}
         # The last labels would stick out.
-        has_tick = (at.hour * 60 + at.minute) % _MINUTES_BETWEEN_TICKS < PERIOD_SECONDS // 60 and place < len(day) - 4
+        is_round = (at.hour * 60 + at.minute) % _MINUTES_BETWEEN_TICKS[span] < span.period_seconds // 60
+        has_tick = is_round and place < len(periods) - 4
         columns.append(ChartColumn(f"{at:%H:%M}", parts, f"{at:%H:%M}" if has_tick else ""))
     return draw_chart(columns, figure.show, at_least=figure.at_least)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from console.workflows.page import Json
+from flowplane_shared.folding import fold
 from provisioning.workflows.contract import members_of
 
 _LABELS = members_of("NewWebhook")["reasons"]["labels"]
@@ -37,7 +38,7 @@ def _matches(stall: Json, wanted: Mapping[str, str]) -> bool:
     return (
         wanted["process"] in ("", stall["process_id"], *dict(stall["callers"]))
         and wanted["reason"] in ("", stall["reason"])
-        and wanted["search"].strip().casefold() in text.casefold()
+        and fold(wanted["search"].strip()) in fold(text)
     )
 
 

@@ -9,6 +9,8 @@ from contextlib import suppress
 from typing import Any, NoReturn
 
 from django import forms
+from django.utils.html import format_html, format_html_join
+from django.utils.safestring import SafeString
 
 from tenants.typed_numbers import is_misread, refuse_misread_fraction
 
@@ -26,28 +28,47 @@ _SECOND_ENTRY = re.compile(rf"^=|[,;]$|[,;\s]{_NAME}\s*=|[,;] ?{_NAME}: ")
 _CONSTANTS = {"true": "true", "false": "false", "null": "null"}
 
 
+class _VariablesInput(forms.Textarea):
+    """Tells the next request which names the page has suggested. Only their lines may stay empty."""
+
+    suggested: Sequence[str] = ()
+
+    def render(self, name: str, *arguments: Any, **options: Any) -> SafeString:
+        names = ((name, json.dumps(it)) for it in self.suggested)
+        hidden = format_html_join("", '<input type="hidden" name="{}_suggested" value="{}">', names)
+        return format_html("{}{}", super().render(name, *arguments, **options), hidden)
+
+    def value_from_datadict(self, data: Any, files: Any, name: str) -> Any:
+        if hasattr(data, "getlist") and not self.suggested:
+            with suppress(ValueError, RecursionError):
+                self.suggested = [str(json.loads(it)) for it in data.getlist(f"{name}_suggested")]
+        return super().value_from_datadict(data, files, name)
+
+
 class VariablesField(forms.CharField):
     """Its value is the JSON text of an object."""
 
     def __init__(self) -> None:
-        super().__init__(required=False, help_text=_HINT, widget=forms.Textarea({**CODE_INPUT, "rows": 7}))
+        super().__init__(required=False, help_text=_HINT, widget=_VariablesInput({**CODE_INPUT, "rows": 7}))
 
     def clean(self, value: Any) -> str:
-        return read_variables(super().clean(value))
+        return read_variables(super().clean(value), self.widget.suggested)
 
     def suggest(self, names: Sequence[str]) -> None:
         """Begin with a line for each name."""
         if names:
+            self.widget.suggested = names
             self.initial = "".join(f"{_write_name(name)} = \n" for name in names)
-            self.help_text = f"{_HINT} The model reads the suggested names. A line without a value is left out."
+            self.help_text = f"{_HINT} The model reads the suggested names. One that gets no value is left out."
 
 
-def read_variables(text: str) -> str:
+def read_variables(text: str, suggested: Sequence[str] = ()) -> str:
     """Return the JSON text of an object. What could mean two things raises `ValidationError`."""
     text = text.replace("\r\n", "\n").lstrip("\ufeff").strip()
     if text.startswith("{"):
         return _read_json(text, "The variables")
-    members = ",".join(f"{json.dumps(name)}:{_read_value(name, it)}" for name, it in _split(text) if it)
+    entries = [(name, value) for name, value in _split(text) if value or name not in suggested]
+    members = ",".join(f"{json.dumps(name)}:{_read_value(name, value)}" for name, value in entries)
     return _read_json(f"{{{members}}}", "The variables")
 
 
@@ -113,6 +134,8 @@ def _find_end(text: str, start: int) -> int:
 
 
 def _read_value(name: str, text: str) -> str:
+    if not text:
+        _refuse(f'“{name[:60]}” has no value. Write "" for an empty text, or null, or remove its line.')
     if text[0] in "[{\"'“„‘":
         return _read_json(text, f"The value of “{name}”")
     if _NUMBER.fullmatch(text):

@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 RECENT_SECONDS: Final = 30
 PERIOD_SECONDS: Final = 20 * 60
 PERIOD_COUNT: Final = 72
+# A job type has no worker if none has asked for it in this time. A busy worker may not ask for minutes.
+NO_WORKER_SECONDS: Final = 600
 _MAX_NUMBER: Final = 2**53
 
 _BUSY_PERCENT: Final = 70
@@ -26,6 +28,17 @@ _SLOW_SYNC_MS: Final = 40
 # Paced starts keep the lag at about one second.
 _LAGGING_MS: Final = 900
 _LATE_JOB_MS: Final = 20_000
+
+
+class Span(NamedTuple):
+    """A time up to now, as a number of equal periods."""
+
+    period_seconds: int
+    period_count: int
+
+
+DAY: Final = Span(PERIOD_SECONDS, PERIOD_COUNT)
+HOUR: Final = Span(60, 60)
 
 
 class Bottleneck(StrEnum):
@@ -148,6 +161,16 @@ def explain_load(load: LoadPeriod, process_id: str = "", job_type: str = "", *, 
     )
 
 
+def explain_missing_worker(job_type: str, wait_ms: int) -> str:
+    """Return the sentence about jobs that wait because no worker exists, or "" if they have only just begun to."""
+    if wait_ms < _LATE_JOB_MS:
+        return ""
+    return (
+        f"No worker has asked for the job type “{job_type}” in the last {NO_WORKER_SECONDS // 60} minutes, so its jobs "
+        "wait until you start one."
+    )
+
+
 def combine_loads(loads: Iterable[LoadPeriod]) -> LoadPeriod:
     """Return the load of several nodes, or of several moments in one period."""
     parts = [LoadPeriod(), *loads]
@@ -158,18 +181,18 @@ def combine_loads(loads: Iterable[LoadPeriod]) -> LoadPeriod:
     return LoadPeriod(**numbers, bottleneck=min((part.bottleneck for part in parts), key=list(Bottleneck).index))
 
 
-def combine_days(periods: Iterable[LoadPeriod], now: float) -> list[LoadPeriod]:
-    """Return the periods of the last day in their order, each for all nodes. One that nobody measured is missing."""
-    by_start: dict[int, list[LoadPeriod]] = {start: [] for start in list_starts(now)}
+def combine_days(periods: Iterable[LoadPeriod], now: float, span: Span = DAY) -> list[LoadPeriod]:
+    """Return the periods of a span in their order, each for all nodes. One that nobody measured is missing."""
+    by_start: dict[int, list[LoadPeriod]] = {start: [] for start in list_starts(now, span)}
     for period in periods:
         by_start.get(period.start, []).append(period)
     return [combine_loads(parts) for parts in by_start.values() if parts]
 
 
-def list_starts(now: float) -> range:
-    """Return when the last day's periods have begun, ending with the current one."""
-    end = (int(now) // PERIOD_SECONDS + 1) * PERIOD_SECONDS
-    return range(end - PERIOD_COUNT * PERIOD_SECONDS, end, PERIOD_SECONDS)
+def list_starts(now: float, span: Span = DAY) -> range:
+    """Return when the periods of a span have begun, ending with the current one."""
+    end = (int(now) // span.period_seconds + 1) * span.period_seconds
+    return range(end - span.period_count * span.period_seconds, end, span.period_seconds)
 
 
 def read_period(content: Any) -> LoadPeriod:

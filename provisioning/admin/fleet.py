@@ -82,7 +82,8 @@ def _list_changes(title: str, *states: OperationState) -> Section:
 
 def _list_busiest(limit: int) -> list[tuple[ClusterReading, str, str]]:
     """Return readings, each with the CPU that its cluster uses and the share that it has."""
-    running = ClusterReading.objects.filter(cluster__lifecycle=Lifecycle.RUNNING).exclude(read_at=None)
+    running = ClusterReading.objects.filter(cluster__lifecycle=Lifecycle.RUNNING, cluster__is_asleep=False)
+    running = running.exclude(read_at=None)
     rows = running.defer("nodes", "logs").select_related("cluster__organization", "cluster__region", "cluster__size")
     return [
         (row, format_cores(row.cpu_millis), format_cores(row.cluster.size.nodes * row.cluster.size.cpu_millis))

@@ -28,6 +28,12 @@ _COLUMNS: dict[str, tuple[str, Callable[[Any], str]]] = {
 }
 
 
+def _show_status(status: str, *, is_asleep: bool) -> str:
+    if is_asleep:
+        return badge("Asleep since this reading", _TONES["serving"])
+    return badge(status.replace("_", " ").capitalize(), _TONES.get(status, "bad"))
+
+
 def describe_nodes(row: Cluster) -> dict[str, Any]:
     """Return the context of the cluster page's section on nodes."""
     reading = ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
@@ -39,7 +45,7 @@ def describe_nodes(row: Cluster) -> dict[str, Any]:
         "nodes": [
             (
                 cell_of(row.size, node_id),
-                badge(node["status"].replace("_", " ").capitalize(), _TONES.get(node["status"], "bad")),
+                _show_status(node["status"], is_asleep=row.is_asleep),
                 [
                     (title, "-" if node.get(name) is None else show(node[name]))
                     for name, (title, show) in _COLUMNS.items()

@@ -149,7 +149,7 @@ class OrphanAdmin(OperatorAdmin):
     @admin.display(ordering="since")
     def age(self, entry: Orphan) -> str:
         """Return the resource's age, or the time since it was found if its age is unknown."""
-        return timesince(entry.since or entry.found_at, depth=1)
+        return timesince(entry.since or entry.found_at)
 
     @admin.display
     def resources(self, entry: Orphan) -> SafeString | str:

@@ -43,6 +43,12 @@ class RegionRoom:
         return {kind: self._show(amount) for kind, amount in self.amounts.items()}
 
     @property
+    def machine_load(self) -> str:
+        """The load average of a local region's machine, or ""."""
+        millis = self.figures.get("machine_load_millis") if self.resource == "cpu_millis" else None
+        return "" if millis is None else f"{millis / 1000:,.1f}"
+
+    @property
     def levels(self) -> list[str]:
         """The labels of the trend's axis, from its top."""
         return [self._show(self._top * halves // 2) for halves in (2, 1, 0)]

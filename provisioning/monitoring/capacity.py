@@ -37,7 +37,7 @@ ALLOTTED = {
     "memory_mib": _total("size__memory_mib", _RUNS),
     "disk_mib": _total(DISK_MIB),
 }
-_USED = {f"used_{name}": Sum(f"reading__{name}", filter=_RUNS, default=0) for name in RESOURCES}
+_USED = {f"used_{name}": Sum(f"reading__{name}", filter=_RUNS & Q(is_asleep=False), default=0) for name in RESOURCES}
 _OF_REGION = {**ALLOTTED, "cpu_millis": _total("size__cpu_millis", _RUNS), **_USED}
 
 
@@ -51,11 +51,14 @@ def sum_regions() -> dict[str, dict[str, int]]:
 def _totals_of(region: Region) -> dict[str, int]:
     """Kubernetes is not asked: Flowplane has no rights on nodes, and an autoscaler's limit is not among them."""
     memory_mib, cores = 1024 * (region.total_memory_gib or 0), region.total_cores or 0
+    machine = {}
     if region.backend == "local":
         machine_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2**20
         memory_mib = memory_mib or settings.ENGINE_MEMORY_MIB or machine_mib
         cores = cores or os.cpu_count() or 0
-    return {"total_memory_mib": memory_mib, "total_cpu_millis": 1000 * cores}
+        # Other programs can starve the nodes, which then use little themselves.
+        machine["machine_load_millis"] = round(1000 * os.getloadavg()[0])
+    return {"total_memory_mib": memory_mib, "total_cpu_millis": 1000 * cores, **machine}
 
 
 def is_nearly_full(region: Region, figures: Mapping[str, int]) -> bool:

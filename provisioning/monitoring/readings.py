@@ -73,7 +73,8 @@ def read_requested() -> None:
 def read_due() -> None:
     """Read each region's running clusters whose figures are oldest, and discard what is out of date."""
     ClusterReading.objects.filter(logs_read_at__lt=Now() - LOGS_KEPT).update(logs=[], logs_read_at=None)
-    stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING, cluster__is_asleep=False)
+    # A sleeper keeps its last reading, because it has the same programs and files when it wakes.
+    stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING)
     stopped.filter(logs_read_at=None, requested_at=None).delete()
     is_due = Q(reading__read_at=None) | Q(reading__read_at__lt=Now() - INTERVAL) | Q(reading__read_at__gt=Now())
     running = Cluster.objects.managed().filter(
@@ -144,6 +145,9 @@ def _read_figures(row: Cluster) -> None:
     ]
     # Only the first such reading counts, because a cluster stays ready in a region that cannot let it sleep.
     was_ready = ClusterReading.objects.filter(cluster=row, nodes__contains=[{"is_ready_to_sleep": True}])
+    if row.unchanged_until:
+        # It has slept since an earlier reading.
+        was_ready = was_ready.filter(read_at__gt=row.unchanged_until)
     if found[0].is_ready_to_sleep and not was_ready.exists():
         workqueue.enqueue(row.pk)
     _record(row, found)

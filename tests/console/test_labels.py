@@ -116,7 +116,8 @@ def test_an_unknown_value_is_capitalized() -> None:
         (125, "2 min 5 s"),
         (3600, "1 h"),
         (3780, "1 h 3 min"),
-        (200_000, "2 days"),
+        (172_800, "2 days"),
+        (255_600, "2 days 23 h"),
     ],
 )
 def test_durations_are_short_and_have_units(seconds: float, text: str) -> None:

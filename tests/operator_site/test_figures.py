@@ -14,7 +14,8 @@ from common.errors import Permanent, Temporary
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.models import Cluster, ClusterReading, KeptFigures, Region, RegionDay, SelfTest
-from provisioning.monitoring import readings
+from provisioning.monitoring import capacity, readings
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.survey import keep_survey
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
@@ -148,3 +149,30 @@ def test_an_unneeded_node_is_ready_for_a_request_to_sleep_while_it_is_billed(is_
     client = SimpleNamespace(request=lambda *_, **__: SimpleNamespace(content=status))
 
     assert read_figures(client).is_ready_to_sleep is is_used
+
+
+def test_a_sleeper_stays_in_every_check_and_uses_nothing(site, alice, region):
+    cluster = create_healthy(alice, cluster_request())
+    report(region, cluster, is_log_server_outdated=True, memory_bytes=123 << 20)
+    Cluster.objects.update(sleeps_when_unused=True, backup_every_hours=0)
+
+    def list_checks():
+        checks = {name: it for name, it in OPERATOR_ALERTS.items() if it.model is Cluster}
+        return {name for name, it in checks.items() if it.select(Cluster.objects.all()).exists()}
+
+    awake = list_checks()
+    Cluster.objects.update(is_asleep=True)
+    readings.read_due()
+
+    assert "log_server" in awake
+    assert list_checks() == awake
+    assert capacity.sum_regions()[cluster.region_id]["used_memory_mib"] == 0
+    assert site.get(reverse("admin:busiest")).context["busiest"] == []
+    assert "Asleep since this reading" in site.get(page_of(cluster)).text
+
+
+def test_a_local_region_shows_the_load_of_its_whole_machine(site, region, monkeypatch):
+    Region.objects.update(backend="local")
+    monkeypatch.setattr("os.getloadavg", lambda: (30.04, 9.0, 1.0))
+
+    assert "Load of the whole machine: 30.0" in page(site, "index")

@@ -105,6 +105,7 @@ def test_only_the_team_sees_which_process_costs_most(site, browser, alice, regio
     for_team, for_operator = text_of(browser(alice), page("view_load", cluster.pk)), text_of(site, page_of(cluster))
 
     assert for_team.count("<figure>") == for_operator.count("<figure>") == 8
+    assert "one minute of the last hour" in text_of(browser(alice), f"{page('view_load', cluster.pk)}?range=hour")
     assert CANARY in for_team
     assert CANARY not in for_operator + str(ClusterReading.objects.values().get())
     assert CANARY.encode() not in ask_management("metrics") + ask_management("status?load=true")

@@ -13,6 +13,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from console.forms.names import name_field
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
+from flowplane_shared.folding import fold
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.paging import Page
@@ -35,7 +36,7 @@ def group_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     if form.is_valid() and (new := call_service(form, partial(groups.create_group, actor=actor, **form.cleaned_data))):
         return redirect("console:group", new.pk)
     context = {
-        "groups": sorted(rows, key=lambda row: row.name.casefold()),
+        "groups": sorted(rows, key=lambda row: fold(row.name)),
         "form": form,
         "may_write": Permission.MEMBERS_WRITE in actor.permissions,
     }

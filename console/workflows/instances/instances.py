@@ -27,6 +27,7 @@ from console.workflows.instances.timeline import draw_timeline
 from console.workflows.manual_actions.waiting_steps import list_waiting_steps
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.values import present_value
+from flowplane_shared.folding import fold
 from provisioning.domain.releases import Feature
 
 _TIMELINE_LENGTH = "200"
@@ -77,7 +78,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 @view_page()
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
-    processes = sorted(page.query("processes")["items"], key=lambda it: it["name"].casefold())
+    processes = sorted(page.query("processes")["items"], key=lambda it: fold(it["name"]))
     form = InstanceFilterForm(page.request.GET, ("cursor", "column"), zone=reader_zone(page.request))
     return _render_list(page, "instances", {"processes": processes}, form)
 

@@ -7,6 +7,7 @@ from django.views.decorators.http import require_GET
 
 from console.workflows.instances.job_limits import add_limits
 from console.workflows.page import Json, ViewPage, view_page
+from flowplane_shared.folding import fold
 from provisioning.domain.releases import Feature, supports
 
 _USER_TASKS = ("io.camunda.zeebe:userTask", "io.camunda.zeebe:nativeUserTask")
@@ -57,6 +58,6 @@ def _read(page: ViewPage, name: str, *filters: str, **fixed: str) -> Json:
     processes = page.query("processes")["items"] if "process" in filters else []
     return {
         "wanted": wanted,
-        "processes": sorted(processes, key=lambda it: it["name"].casefold()),
+        "processes": sorted(processes, key=lambda it: fold(it["name"])),
         "found": page.query_part(name, **wanted, **fixed, cursor=page.request.GET.get("cursor")),
     }

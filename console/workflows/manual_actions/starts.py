@@ -14,6 +14,7 @@ from console.workflows.manual_actions.run_forms import InstanceStartForm, Messag
 from console.workflows.model_forms import answers_script, ask_for_validation, refuse_script
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.typed_variables import write_variables
+from flowplane_shared.folding import fold
 from tenants.roles import Permission
 
 _SENDERS: dict[str, tuple[type[RunForm], str]] = {
@@ -31,7 +32,7 @@ def start(page: ViewPage) -> HttpResponse:
     query = page.request.GET
     if not query.get("definition") and not query.get("like"):
         processes = [it for it in page.query("processes")["items"] if not it.get("is_deleted")]
-        return page.render("start_choice", {"processes": sorted(processes, key=lambda it: it["name"].casefold())})
+        return page.render("start_choice", {"processes": sorted(processes, key=lambda it: fold(it["name"]))})
     try:
         context = _read_start(page)
     except ControlPlaneError as error:

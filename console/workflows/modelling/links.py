@@ -7,6 +7,7 @@ from collections import Counter
 
 from common.errors import InvalidRequest
 from console.workflows.page import Json, ViewPage
+from flowplane_shared.folding import fold
 from provisioning.domain.releases import Feature
 from provisioning.workflows.contract import members_of
 
@@ -37,7 +38,7 @@ def list_choices(page: ViewPage) -> list[Json]:
         for it in draft.get("models", ()):
             if (it["kind"], it["id"]) not in found:
                 add(it["kind"], it["id"], it["name"] or draft["name"], "draft", draft=draft["id"])
-    return sorted(found.values(), key=lambda it: it["name"].casefold())
+    return sorted(found.values(), key=lambda it: fold(it["name"]))
 
 
 def add_files(kept: list[Json], added: list[Json]) -> list[Json]:

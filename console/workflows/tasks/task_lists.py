@@ -32,6 +32,7 @@ from console.workflows.tasks.task_filters import (
     usual_follow_up,
 )
 from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
+from flowplane_shared.folding import fold
 from provisioning import selectors
 from provisioning.domain.releases import Feature
 from provisioning.selectors.alerts import gets_task_mails
@@ -119,7 +120,7 @@ def task_home(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Show what waits in every cluster. The browser asks each by itself, so that a slow one holds up no other."""
     actor.for_revoking().require(Permission.TASKS_WORK)
     clusters = selectors.cluster_names(actor) if Permission.TASKS_WORK in actor.permissions else []
-    context = {"clusters": sorted(clusters, key=lambda it: it[1].casefold()), "member": tenancy.own_membership(actor)}
+    context = {"clusters": sorted(clusters, key=lambda it: fold(it[1])), "member": tenancy.own_membership(actor)}
     return render(request, "console/workflows/tasks/home.html", context)
 
 

@@ -160,8 +160,8 @@ def connect_parts(
         Services(resources, serve_manual_steps(commands, task_work), entries, events, erasures),
     )
     throttle.find_lag_seconds = keeper.find_lag_seconds
-    meter = LoadMeter(node, folder.path, commands.times, keeper)
     view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
+    meter = LoadMeter(node, folder.path, commands.times, keeper, view.presence)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)
     writer = BackupWriter(archive)

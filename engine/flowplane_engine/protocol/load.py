@@ -14,6 +14,8 @@ class NodeLoad(msgspec.Struct):
         recent: the last half minute.
         costs: for the start of each period, the milliseconds of CPU of its costliest processes.
         process_id, job_type: the process that has cost most in the last half minute, and the jobs that wait longest.
+        minutes: the last hour.
+        unserved_job_type, unserved_wait_ms: the jobs that wait longest of those for which no worker asks.
     """
 
     recent: LoadPeriod = LoadPeriod()
@@ -21,3 +23,6 @@ class NodeLoad(msgspec.Struct):
     costs: dict[int, dict[str, int]] = {}
     process_id: str = ""
     job_type: str = ""
+    minutes: list[LoadPeriod] = []
+    unserved_job_type: str = ""
+    unserved_wait_ms: int = 0

@@ -1,5 +1,7 @@
 """Real nodes measure their load, add it up across nodes and cells, and keep it over a restart."""
 
+import json
+
 import pytest
 from tests.languages.bpmn.build import process, script_task, service_task, start
 from tests.node.cells.cells import Cells
@@ -11,7 +13,9 @@ from tests.waiting import wait_until
 
 QUICK_SAMPLES = """
 from flowplane_engine.node.monitoring import load_meter
+from flowplane_shared import load
 load_meter.SAMPLE_SECONDS = 0.1
+load._LATE_JOB_MS = 1000
 from flowplane_engine.__main__ import main
 main()
 """
@@ -45,9 +49,26 @@ def test_a_node_keeps_its_commands_refusals_and_costliest_process_over_a_restart
 
         assert statuses == [200, 503]
         assert (count(node), count(node, "refusal_count")) == (4, 1)
+        assert sum(minute["command_count"] for minute in read_load(node)["minutes"]) == 4
         assert read_load(node)["processes"][0]["process_id"] == "costly"
         assert "flowplane_engine_command_seconds_count 4.0" in metrics
         assert "flowplane_engine_sync_seconds_count 0.0" not in metrics
+
+
+def test_the_figures_of_the_previous_release_are_kept(tmp_path):
+    with NodeProcess(tmp_path / "data", program=("-c", QUICK_SAMPLES)) as node, ViewClient(node.port) as client:
+        client.send("POST", "messages/publication", name="note")
+        wait_until(lambda: count(node) == 1)
+        node.stop()
+        (file,) = tmp_path.rglob("load.json")
+        saved = json.loads(file.read_text())
+        load = {name: saved["load"][name] for name in ("recent", "periods", "costs", "process_id", "job_type")}
+        waits = {partition: {"now": 5, "marks": [], "queued_since": {}} for partition in saved["job_waits"]}
+        file.write_text(json.dumps({"load": load, "job_waits": waits}))
+
+        node.start()
+
+        assert count(node) == 1
 
 
 def test_a_job_below_its_limit_waits_for_a_worker_also_over_a_restart(tmp_path):
@@ -58,6 +79,11 @@ def test_a_job_below_its_limit_waits_for_a_worker_also_over_a_restart(tmp_path):
             client.start()
             client.start()
         wait_until(lambda: node.take_jobs("full"))
+        wait_until(lambda: "No worker has asked for the job type “free”" in read_load(node)["explanation"])
+        assert read_load(node)["recent"]["job_wait_ms"] == 0
+        client.request("POST", "job-limits", json={"type": "free", "concurrent_jobs": 2}).raise_for_status()
+        activation = {"type": "free", "worker": "w", "timeout": 600_000, "maxJobsToActivate": 1}
+        client.send("POST", "jobs/activation", **activation).raise_for_status()
         wait_until(lambda: read_load(node)["recent"]["job_wait_ms"] > 3000)
 
         node.stop()

@@ -71,9 +71,23 @@ def test_jobs_wait_only_if_workers_fall_behind_and_user_tasks_never_count(comple
             scenario.start()
         for _ in range(completed):
             scenario.complete("pay")
-        found = waits.measure(scenario.engine.state, 5, ())
+        found = waits.measure(scenario.engine.state, 5, (), ["pay"])
 
-    assert found == (seconds, "pay")
+    assert found.served == (seconds, "pay")
+
+
+def test_a_job_without_any_worker_is_named_apart_and_hides_no_other_wait():
+    models = (process(start(), service_task(it), process_id=f"of-{it}") for it in ("forgotten", "pay"))
+    scenario = Scenario(*models, checks_each_command=False)
+    waits = JobWaits()
+    scenario.start(process_id="of-forgotten")
+    waits.measure(scenario.engine.state, 5, (), ["pay"])
+    waits.measure(scenario.engine.state, 100, (), [])
+    scenario.start(process_id="of-pay")
+    waits.measure(scenario.engine.state, 5, (), [])
+
+    assert waits.measure(scenario.engine.state, 25, (), []) == ((25, "pay"), (130, "forgotten"))
+    assert waits.measure(scenario.engine.state, 600, (), []).served == (0, "")
 
 
 def test_a_cluster_with_silent_nodes_is_not_declared_healthy():

@@ -121,7 +121,7 @@ def _count_clusters() -> dict[str, Any]:
     is_observed = (_is_available(ConditionStatus.TRUE) | is_unavailable) & ~Q(due_at__lt=Now() - MAX_AGE)
     is_silent = (
         Q(reading__read_at__gt=F("observed_at"), reading__nodes__contains=[{"status": NodeStatus.NO_RESPONSE}])
-        & Q(reading__read_at__gt=Now() - MAX_AGE)
+        & Q(reading__read_at__gt=Now() - MAX_AGE, is_asleep=False)
         & ~Q(reading__nodes__contains=[{"status": NodeStatus.SERVING}])
         & ~IS_UNMANAGEABLE
     )

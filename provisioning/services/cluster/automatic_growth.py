@@ -61,6 +61,7 @@ def query_candidates() -> ClusterQuerySet:
         Q(reading__fill_percent__gte=GROWTH_PERCENT) | ~Q(growth_obstacles={}),
         reading__read_at__gt=Now() - _MAX_READING_AGE,
         lifecycle=Lifecycle.RUNNING,
+        is_asleep=False,
         pause_reason="",
         region__maintenance_since=None,
         region__unreachable_since=None,

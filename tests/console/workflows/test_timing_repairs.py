@@ -185,13 +185,7 @@ def test_a_resumption_counts_the_overdue_timers_and_can_shift_them(view, view_en
     )
     wait_for(lambda: "would fire 1 overdue timer" in text_of(client, url) or None, seconds=60, what="The warning")
     before = read_due_times(api(bob), view, caller, called)
-    confirm(
-        client,
-        f"{view}/repairs/new/move_timer?instance={caller}",
-        "The new time has passed",
-        timer="limit",
-        later="1 day",
-    )
+    confirm(client, f"{view}/repairs/new/move_timer?instance={caller}", timer="limit", later="1 day")
 
     confirm(client, url, shift_timers="on")
 

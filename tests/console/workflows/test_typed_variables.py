@@ -1,12 +1,17 @@
 """Variables are read as people type them, exactly or not at all."""
 
 import json
+import re
 from decimal import Decimal
+from html import unescape
+from urllib.parse import urlencode
 
 import pytest
+from django import forms
 from django.forms import ValidationError
+from django.http import QueryDict
 
-from console.workflows.typed_variables import read_variables, write_variables
+from console.workflows.typed_variables import VariablesField, read_variables, write_variables
 
 
 @pytest.mark.parametrize(
@@ -22,7 +27,7 @@ from console.workflows.typed_variables import read_variables, write_variables
     ],
 )
 def test_what_is_clear_is_read(text, wanted):
-    assert json.loads(read_variables(text)) == wanted
+    assert json.loads(read_variables(text, suggested=["unused"])) == wanted
 
 
 @pytest.mark.parametrize(
@@ -30,7 +35,7 @@ def test_what_is_clear_is_read(text, wanted):
     [
         *("a = 1,50", "a = 1.234,50", "a = 1 000", "a = 1, b = 2", "a=1 b=2", "a: 1, b: 2", "a = 1,", "a == 1"),
         *("a = 1\na = 2", '{"a": 1, "a": 2}', '{"a": NaN}', "[1]", "Bonn", "a.b = 1", 'a = "x', "a = [1", "{a: b}"),
-        'a = "x", "b": 1',
+        *('a = "x", "b": 1', "city =", "a = 1\ncity:\nb = 2"),
         *("order:\n  id: 7", "url =\nhttps://a.test", "a = \u22125", r"{'a': 'x\ny'}", r"a = “C:\\new”"),
         pytest.param("a = " + "[" * 200_000, id="deep"),
     ],
@@ -51,3 +56,17 @@ def test_what_is_unclear_is_refused(text):
 def test_earlier_variables_come_back_exactly(document):
     again = read_variables(write_variables(document))
     assert json.loads(again, parse_float=Decimal) == json.loads(document, parse_float=Decimal)
+
+
+def test_only_a_name_that_the_page_has_suggested_may_stay_without_a_value():
+    class Form(forms.Form):
+        variables = VariablesField()
+
+    shown = Form()
+    shown.fields["variables"].suggest(["city"])
+    hidden = {name: unescape(value) for name, value in re.findall(r'name="(\w+)" value="(.*?)"', str(shown))}
+
+    def is_valid(text):
+        return Form(QueryDict(urlencode(hidden | {"variables": text}))).is_valid()
+
+    assert (is_valid("city ="), is_valid("town =")) == (True, False)

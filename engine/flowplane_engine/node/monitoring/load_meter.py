@@ -12,10 +12,19 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.node.monitoring.job_waits import JobWaits
+from flowplane_engine.node.monitoring.job_waits import JobWaits, LongestWaits
 from flowplane_engine.protocol.load import NodeLoad
 from flowplane_engine.support.durations import read_cpu_wait_seconds
-from flowplane_shared.load import RECENT_SECONDS, LoadPeriod, combine_loads, find_bottleneck, list_starts
+from flowplane_shared.load import (
+    DAY,
+    HOUR,
+    RECENT_SECONDS,
+    LoadPeriod,
+    Span,
+    combine_loads,
+    find_bottleneck,
+    list_starts,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -23,6 +32,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.command_times import CommandTimes
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.view_keeper import ViewKeeper
+    from flowplane_engine.node.view_host.worker_presence import WorkerPresence
 
 _RECENT_SAMPLES: Final = 6
 SAMPLE_SECONDS: Final = RECENT_SECONDS / _RECENT_SAMPLES
@@ -59,7 +69,10 @@ class _Saved(msgspec.Struct):
 class LoadMeter:
     """Keeps `load` up to date."""
 
-    def __init__(self, node: Node, folder: Path, commands: CommandTimes, keeper: ViewKeeper) -> None:
+    def __init__(
+        self, node: Node, folder: Path, commands: CommandTimes, keeper: ViewKeeper, presence: WorkerPresence
+    ) -> None:
+        self._presence = presence
         self.commands = commands
         self.read_lag = keeper.measure_own_lag
         self._keeper = keeper
@@ -72,7 +85,7 @@ class LoadMeter:
         # The charts are not worth a failed start.
         with suppress(OSError, ValueError, msgspec.MsgspecError):
             kept = msgspec.json.decode(self._file.read_bytes(), type=_Saved)
-            self.load = NodeLoad(periods=kept.load.periods, costs=kept.load.costs)
+            self.load = NodeLoad(periods=kept.load.periods, minutes=kept.load.minutes, costs=kept.load.costs)
             self._job_waits |= kept.job_waits
 
     async def run(self) -> None:
@@ -119,22 +132,26 @@ class LoadMeter:
         load = self.load
         sample = _Sample(growth, self.read_lag(), self._take_costs())
         self._samples.append(sample)
-        job_seconds, job_type = self._measure_job_wait(growth.seconds)
+        (job_seconds, job_type), (unserved_seconds, unserved_type) = self._measure_job_waits(growth.seconds)
+        load.unserved_job_type = unserved_type[:_MAX_NAME_LENGTH]
+        load.unserved_wait_ms = round(1000 * unserved_seconds)
         recent_costs = sum((it.costs for it in self._samples), Counter[str]())
         load.job_type = job_type[:_MAX_NAME_LENGTH]
         load.process_id = max(recent_costs, key=recent_costs.__getitem__, default="")
         load.recent = self._describe_recent(job_seconds)
         self._add_to_day(sample)
 
-    def _measure_job_wait(self, seconds: float) -> tuple[float, str]:
+    def _measure_job_waits(self, seconds: float) -> LongestWaits:
         node = self._node
         if not node.has_read_logs:
             # A state that is being loaded lacks its jobs.
-            return 0.0, ""
+            return LongestWaits()
         limits = self._keeper.child.reached_limits
         now = node.clock.read_ms()
         at_limit = (*limits.list_types(now), *limits.list_starved(now))
-        return max(self._job_waits[it.id].measure(it.state, seconds, at_limit) for it in node.replicas.values())
+        asked = self._presence.take_asked_types()
+        waits = [self._job_waits[it.id].measure(it.state, seconds, at_limit, asked) for it in node.replicas.values()]
+        return LongestWaits(max(it.served for it in waits), max(it.unserved for it in waits))
 
     def _take_costs(self) -> Counter[str]:
         taken: Counter[str] = Counter()
@@ -165,11 +182,15 @@ class LoadMeter:
         load = self.load
         starts = list_starts(time.time())
         start = starts[-1]
-        added = replace(
-            load.recent, start=start, command_count=sample.growth.commands, refusal_count=sample.growth.refusals
-        )
-        periods = {period.start: period for period in load.periods if period.start in starts}
-        periods[start] = combine_loads([added, periods.get(start, LoadPeriod())])
-        load.periods = list(periods.values())
+        added = replace(load.recent, command_count=sample.growth.commands, refusal_count=sample.growth.refusals)
+        load.periods = _add_to_span(load.periods, added, DAY)
+        load.minutes = _add_to_span(load.minutes, added, HOUR)
         load.costs = {since: costs for since, costs in load.costs.items() if since in starts}
         load.costs[start] = dict((Counter(load.costs.get(start)) + sample.costs).most_common(_MAX_PROCESSES))
+
+
+def _add_to_span(known: list[LoadPeriod], added: LoadPeriod, span: Span) -> list[LoadPeriod]:
+    starts = list_starts(time.time(), span)
+    periods = {period.start: period for period in known if period.start in starts}
+    periods[starts[-1]] = combine_loads([replace(added, start=starts[-1]), periods.get(starts[-1], LoadPeriod())])
+    return list(periods.values())

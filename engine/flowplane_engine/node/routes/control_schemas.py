@@ -84,10 +84,11 @@ class ProcessCost(TypedDict):
 class ClusterLoad(TypedDict):
     """What the nodes of all cells have measured."""
 
-    explanation: Annotated[str, about("One sentence with the present bottleneck and its cure.")]
+    explanation: Annotated[str, about("The present bottleneck and its cure, and any job type without a worker.")]
     recent: Annotated[LoadPeriod, about("The last half minute.")]
     period_seconds: int
     periods: Annotated[list[LoadPeriod], about("The last day. A period in which no node ran is missing.")]
+    minutes: NotRequired[Annotated[list[LoadPeriod], about("The last hour, in periods of one minute.")]]
     processes: Annotated[list[ProcessCost], about("The costliest processes of the last day.")]
     missing_nodes: Annotated[list[int], about("The figures leave out these nodes, which are down or not upgraded.")]
 

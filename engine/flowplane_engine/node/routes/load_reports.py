@@ -14,7 +14,14 @@ from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.routes.other_cells import ask_cell, list_other_cells
 from flowplane_engine.protocol.load import NodeLoad
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_shared.load import PERIOD_SECONDS, combine_days, combine_loads, explain_load
+from flowplane_shared.load import (
+    HOUR,
+    PERIOD_SECONDS,
+    combine_days,
+    combine_loads,
+    explain_load,
+    explain_missing_worker,
+)
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -49,11 +56,14 @@ class LoadReports:
             for of_period in load.costs.values():
                 costs.update(of_period)
         explanation = explain_load(recent, process_id, job_type, lacks_nodes=len(loads) < len(by_node))
+        unserved = max(loads, key=lambda load: load.unserved_wait_ms)
+        missing_worker = explain_missing_worker(unserved.unserved_job_type, unserved.unserved_wait_ms)
         return {
-            "explanation": explanation if recent.start else _TOO_EARLY,
+            "explanation": f"{explanation} {missing_worker}".strip() if recent.start else _TOO_EARLY,
             "recent": recent,
             "period_seconds": PERIOD_SECONDS,
             "periods": combine_days((period for load in loads for period in load.periods), time.time()),
+            "minutes": combine_days((minute for load in loads for minute in load.minutes), time.time(), HOUR),
             "processes": [{"process_id": name, "cpu_ms": ms} for name, ms in costs.most_common(_MAX_PROCESSES)],
             "missing_nodes": sorted(node_id for node_id, load in by_node.items() if load is None),
         }

@@ -294,6 +294,8 @@ class ViewHost:
     ) -> bytes:
         seconds = _choose_patience(request, RESPONSE_SECONDS)
         if node_id == self._node.layout.node_id:
+            if isinstance(request, Presence):
+                self.presence.note_reported(request.workers)
             self._keeper.wake()
             self.open_calls += 1
             try:

@@ -23,11 +23,24 @@ class WorkerPresence:
     def __init__(self) -> None:
         self._waiting: Counter[tuple[str, str]] = Counter()
         self._seen: set[tuple[str, str]] = set()
+        self._reported_types: set[str] = set()
+
+    def note_reported(self, workers: Iterable[tuple[str, str]]) -> None:
+        """Note the workers in a report of any node."""
+        if len(self._reported_types) < _MAX_WORKERS:
+            self._reported_types.update(job_type for job_type, _ in workers)
+
+    def take_asked_types(self) -> set[str]:
+        """Return the job types that workers have asked any node for since the last call."""
+        reported = self._reported_types
+        self._reported_types = set()
+        return reported.union(job_type for job_type, _ in (*self._seen, *self._waiting))
 
     def take(self) -> list[tuple[str, str]]:
         """Return the pairs of job type and worker for a report."""
         seen = self._seen
         self._seen = set()
+        self.note_reported(seen)
         return list(seen.union(self._waiting))[:_MAX_WORKERS]
 
     @contextmanager

@@ -13,6 +13,7 @@ from flowplane_engine.view.queries.request import ViewRequest, make_cell_router
 from flowplane_engine.view.stalls.all_cells import ALIVE_PATH, REPORT_PATH, StallReport
 from flowplane_engine.view.stalls.shared_rows import ROWS_PATH, RowRequest
 from flowplane_engine.view.stalls.stall import Stall
+from flowplane_shared.folding import fold
 
 route = Router[ViewRequest]()
 cell_route = make_cell_router()
@@ -80,7 +81,7 @@ def _matches(stall: Stall, query: parameters.StallQuery) -> bool:
     return (
         query.process in ("", shown["process_id"], *stall.caller_process_ids)
         and query.reason in (None, stall.reason)
-        and query.search.strip().casefold() in text.casefold()
+        and fold(query.search.strip()) in fold(text)
     )
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-import unicodedata
 from contextlib import suppress
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final
+
+from flowplane_shared.folding import fold
 
 if TYPE_CHECKING:
     from flowplane_engine.view.tasks.variables import TaskColumn
@@ -25,7 +26,7 @@ def write_for_search(column: TaskColumn) -> str:
     text = _read_text(column)
     if _NUMBER.fullmatch(text):
         return f"{text} {text.replace('.', ',')}"
-    return text.casefold()
+    return fold(text)
 
 
 def rank_value(column: TaskColumn, *, is_descending: bool) -> int:
@@ -38,9 +39,8 @@ def rank_value(column: TaskColumn, *, is_descending: bool) -> int:
         return -_FIRST_TEXT if is_descending else 2 * _FIRST_TEXT
     if _NUMBER.fullmatch(text):
         return _rank_number(Decimal(text))
-    letters = "".join(it for it in unicodedata.normalize("NFKD", text[:_WIDTH]) if not unicodedata.combining(it))
     # With its length in front, 9 comes before 10.
-    natural = re.sub("0*([0-9]+)", lambda it: f"{len(it[1]):02}{it[1]}", letters.casefold())
+    natural = re.sub("0*([0-9]+)", lambda it: f"{len(it[1]):02}{it[1]}", fold(text[:_WIDTH]))
     return _FIRST_TEXT + int.from_bytes(natural.encode(errors="replace")[:_WIDTH].ljust(_WIDTH, b"\0"))
 
 

@@ -28,6 +28,7 @@ from flowplane_engine.view.queries.request import ViewRequest, not_found, refusi
 from flowplane_engine.view.tasks.column_values import rank_value, write_for_search
 from flowplane_engine.view.tasks.notes import NoteKind, count_notes
 from flowplane_engine.view.tasks.variables import FormLink, TaskColumn, TaskVariables, find_forms
+from flowplane_shared.folding import fold
 
 # No index has the values that a task sees, so a search or an order by columns reads them task by task.
 MAX_COMPARED_TASKS: Final = 10_000
@@ -191,7 +192,7 @@ def _read_page(
     query: TaskQuery, variables: TaskVariables, compared: dict[int, list[TaskColumn]], request: ViewRequest
 ) -> Page[Any]:
     """A value that the caller may not read counts as empty, so neither a match nor the order reveals it."""
-    matches: dict[str, list[int]] = {word: [] for word in query.words.casefold().split()}
+    matches: dict[str, list[int]] = {word: [] for word in fold(query.words).split()}
     paths = query.column if matches else [query.sort_column]
     ranks = {}
     for task, columns in compared.items():

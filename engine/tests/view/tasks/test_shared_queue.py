@@ -22,7 +22,9 @@ def office():
     return Office()
 
 
-@pytest.mark.parametrize("words", ["MÜLLER", "prüfen 0042", "1847,37", "1847.37 marketing"])
+@pytest.mark.parametrize(
+    "words", ["MÜLLER", "Muller", "Mu\u0308ller", "prufen 0042", "prüfen 0042", "1847,37", "1847.37 marketing"]
+)
 @pytest.mark.parametrize("name", ["all", "done"])
 def test_each_word_is_found_in_a_column_or_in_the_name(office, words, name):
     key = open_task(office, supplier="Müller 0042", amount=1847.37, centre="c7")

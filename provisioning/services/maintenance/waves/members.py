@@ -43,7 +43,8 @@ _FACTS = {
     "last_exit_at": KeyTextTransform("at", KeyTransform("-1", "cluster__exits")),
     "unreachable_since": F("cluster__region__unreachable_since"),
     "maintenance_since": F("cluster__region__maintenance_since"),
-    "read_at": F("cluster__reading__read_at"),
+    # A sleeper has to wake and prove itself, whatever it has reported before.
+    "read_at": Case(When(cluster__is_asleep=False, then="cluster__reading__read_at")),
     "nodes": Case(When(_IS_UPGRADED, "cluster__reading__nodes")),
     "is_idle": IS_IDLE,
     "is_serving": is_serving(),

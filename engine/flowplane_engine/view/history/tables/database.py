@@ -19,6 +19,7 @@ from flowplane_engine.view.history.tables.migrations import ADDED_TABLES, migrat
 from flowplane_engine.view.history.tables.shared_values import INDEXED_VALUE
 from flowplane_engine.view.history.tables.topics import hash_key
 from flowplane_engine.view.history.tables.values import compact_json
+from flowplane_shared.folding import fold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -167,7 +168,7 @@ def write_origin(database: sqlite3.Connection, origin: str) -> None:
 
 def _contains_text(text: str | None, part: str) -> bool:
     """SQLite ignores the case of ASCII letters only. A line break counts as a space, as which a page shows it."""
-    return " ".join(part.casefold().split()) in " ".join((text or "").casefold().split())
+    return " ".join(fold(part).split()) in " ".join(fold(text or "").split())
 
 
 @contextmanager
