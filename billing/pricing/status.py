@@ -46,10 +46,10 @@ class StepKind(StrEnum):
 
 
 _DEBTS = {
-    Debt.OVERDUE_INVOICE: "This organization has an overdue invoice.",
-    Debt.BILLING_DETAILS: "An invoice waits for this organization’s billing details.",
-    Debt.UNCOVERED_USE: "This organization uses more than its plan includes.",
-    Debt.WRITTEN_OFF: "This organization’s invoices were written off without a payment.",
+    Debt.OVERDUE_INVOICE: "An invoice is overdue.",
+    Debt.BILLING_DETAILS: "An invoice waits for billing details.",
+    Debt.UNCOVERED_USE: "The use exceeds what the plan includes.",
+    Debt.WRITTEN_OFF: "The invoices were written off without a payment.",
     Debt.OTHER_ORGANIZATION: "Another organization of the same owner has an unpaid invoice.",
 }
 _REMEDIES = {
@@ -149,9 +149,7 @@ class AccountStatus:
         """Return the whole status, with these texts for the dates of the steps that have one."""
         barred = "create clusters or raise its costs" if self.bars_all_costs else "create clusters"
         effect = _EFFECTS[self.state].format(barred=barred)
-        sentences = [_DEBTS[self.debt], f"It {effect}"] if self.debt else [f"This organization {effect}"]
-        if self.debt is Debt.OTHER_ORGANIZATION:
-            sentences[-1] = f"This one {effect}"
+        sentences = [_DEBTS[self.debt] if self.debt else "", f"This organization {effect}"]
         unused_dates = iter(dates)
         for step, start in zip(self.steps, ("The next step is", "Also planned is"), strict=False):
             when = f"not before {next(unused_dates)}" if step.at else "on a date that a mail will name"

@@ -143,8 +143,8 @@ def test_withholding_details_ends_like_not_paying(alice, browser, settings):
     Invoice.objects.update(details_due_at=now - DAY)
     with pytest.raises(InArrears, match="billing details"):
         refuse_if_in_arrears(draft.organization_id)
-    assert "It cannot create clusters" in render_mails("invoice_held")[0].body
-    assert "It cannot create clusters" in browser(alice).get(reverse("console:members")).text
+    assert "This organization cannot create clusters" in render_mails("invoice_held")[0].body
+    assert "This organization cannot create clusters" in browser(alice).get(reverse("console:members")).text
     assert select_for_operators(Invoice.objects.all())
     corrections.extend_review(actor=SYSTEM, invoice_id=draft.pk, days=1, now=now)
     assert load_arrears_notice(draft.organization_id) is None

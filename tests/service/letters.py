@@ -21,14 +21,15 @@ def check_claims(mail, organization_id):
     organization = Organization.objects.get(pk=organization_id)
     is_stopped = bool(organization.suspension_reason or organization.closes_at)
     text = f"{mail.subject}\n{mail.body}"
-    claims_stop = re.search(r"(It|This organization) is (suspended|being closed|closed)", text)
+    claims_stop = re.search(r"This organization is (suspended|being closed|closed)", text)
     if is_stopped:
         assert not re.search(r"keep (running|working)|unless it pays|no longer suspended", text), text
         assert claims_stop or not ABOUT_DEBT.search(mail.subject), text
     else:
         assert not claims_stop, text
     if "were deleted" in text:
-        assert not Cluster.objects.filter(organization=organization, drill_of=None).exclude(lifecycle="deleted").exists(), text
+        clusters = Cluster.objects.filter(organization=organization, drill_of=None)
+        assert not clusters.exclude(lifecycle="deleted").exists(), text
     is_purged = Closure.objects.filter(organization=organization).exclude(state="scheduled").exists()
     if ABOUT_DEBT.search(mail.subject) and "is not restricted," not in text and not is_purged:
         assert "The next step is" in text, text

@@ -87,7 +87,7 @@ def test_a_mail_that_waits_in_the_queue_tells_the_state_in_which_it_is_sent(mark
 
     bodies = [it.body for it in send_queued(market) if "nvoice" in it.subject]
 
-    assert ["It is suspended by an operator" in it for it in bodies] == [True, True]
+    assert ["is suspended by an operator" in it for it in bodies] == [True, True]
     assert not any("lifts that" in it for it in bodies)
 
 

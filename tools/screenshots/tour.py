@@ -141,6 +141,8 @@ class BrowserUser:
 
     def create_cluster(self) -> str:
         """Create the previewed cluster, which opens its overview, and return its id."""
+        # The button applies only a preview that has arrived.
+        expect(self.page.locator("#cluster-form.htmx-request")).to_have_count(0)
         self._press("Create cluster")
         expect(self.page.locator("#live[data-phase]")).to_be_visible()
         return self.page.url.rpartition("/")[2]
