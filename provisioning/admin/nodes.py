@@ -28,9 +28,9 @@ _COLUMNS: dict[str, tuple[str, Callable[[Any], str]]] = {
 }
 
 
-def _show_status(status: str, *, is_asleep: bool) -> str:
+def _show_status(status: NodeStatus, *, is_asleep: bool) -> str:
     if is_asleep:
-        return badge("Asleep since this reading", _TONES["serving"])
+        return badge("Asleep since this reading", _TONES[NodeStatus.SERVING])
     return badge(status.replace("_", " ").capitalize(), _TONES.get(status, "bad"))
 
 

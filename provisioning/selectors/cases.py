@@ -89,7 +89,7 @@ def is_barred_by_owner(organization_id: UUID) -> bool:
 
 def _is_barred_by_owner(organization_id: UUID) -> Q:
     has_debt = Func(Value(organization_id), function="provisioning_owner_has_debt", output_field=BooleanField())
-    return Q(has_debt) & ~Exists(Approval.objects.for_organization(organization_id))
+    return Q(has_debt, ~Exists(Approval.objects.for_organization(organization_id)))
 
 
 def _query_debt(organization_id: UUID) -> QuerySet[SanctionCase]:

@@ -19,7 +19,7 @@ from tests.architecture.bodies import body_of
 from tests.architecture.conftest import rolled_back
 from tests.architecture.preparation import fill_in_form, prepare_cluster, ready
 from tests.architecture.routes import all_routes
-from tests.architecture.test_audit import events_except, refuses_post, write_routes
+from tests.architecture.writes import events_except, refuses_post, write_routes
 from tests.conftest import WebClient, read_preview_id, set_role
 from tests.factories import sign_in_with_factor
 from tests.views import view_engine

@@ -249,7 +249,7 @@ PLAN_EVENT = ("organization.plan_changed", "plan", ["Free", "Team"])
 )
 def test_accepted_terms_and_a_change_of_plan_are_audited(payer, api, browser, path, body, expected):
     ServiceRules.objects.update(terms_version="2041-06")
-    send = partial(api(payer).post, format="json") if path.startswith("/api/") else browser(payer).post
+    send = partial(api(payer).post, format="json") if path.startswith("/api/") else browser(payer).confirm
     earlier = list(AuditEvent.objects.values_list("pk", flat=True))
 
     assert send(path, body).status_code in (200, 302)
@@ -265,7 +265,7 @@ def test_accepted_terms_and_a_change_of_plan_are_audited(payer, api, browser, pa
 @pytest.mark.parametrize("path", ["/api/v1/billing/card", "/payment/card/remove"])
 def test_the_removal_of_a_card_is_audited(payer, api, browser, path):
     label = Payer.objects.get().card_label
-    send = api(payer).delete if path.startswith("/api/") else browser(payer).post
+    send = api(payer).delete if path.startswith("/api/") else browser(payer).confirm
 
     send(path)
 

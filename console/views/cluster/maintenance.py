@@ -89,7 +89,7 @@ def apply(request: HttpRequest, actor: Actor, cluster_id: UUID, maintenance_id: 
     detail = selectors.cluster(actor, cluster_id)
     start = partial(requests.apply_now, actor=actor, cluster_id=cluster_id, maintenance_id=maintenance_id)
     form = forms.Form(request.POST if request.method == "POST" else None)
-    if form.is_valid() and call_service(form, as_shown(request, start)):
+    if form.is_valid() and call_service(form, as_shown(request, start)) is not None:
         messages.success(request, "The maintenance has started.")
         return redirect("console:cluster", cluster_id)
     context = {"cluster": detail, "change": _APPLY, "form": form, **show_change(start)}

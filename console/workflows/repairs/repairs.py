@@ -109,7 +109,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
             return redirect(page.url("instance", instance["key"], repair=started))
         return redirect(page.url("repair", started))
     if instance:
-        preview = {"instance_count": int(instance["state"] == "active")}
+        preview: Json = {"instance_count": int(instance["state"] == "active")}
     else:
         preview = any_review.preview if any_review and any_review.preview else _preview(page, action, selection)
     count = preview["instance_count"]
