@@ -12,15 +12,13 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, InvalidRequest, StaleGeneration
 from console.previews import ShownPreview, read_shown_id
-from console.workflows.authors import add_authors
+from console.workflows.change_words import KIND_LABELS, add_words
 from console.workflows.modelling.deployments import draw_files, render_deployed
 from console.workflows.page import Json, ViewPage, view_page
-from provisioning import selectors
-from provisioning.workflows.contract import max_length, members_of
+from provisioning.workflows.contract import max_length
 from provisioning.workflows.undo import list_needed, undo_change
 from tenants.roles import Permission
 
-_LABELS = members_of("LoggedChangeQuery")["kind"]["labels"]
 # The page on which each kind is changed by hand.
 SETTING_PAGES = {
     **dict.fromkeys(("deployment", "model_deletion"), "deployments"),
@@ -45,7 +43,7 @@ def change_list(page: ViewPage) -> HttpResponse:
     wanted = {it: page.request.GET.get(it, "") for it in ("kind", "name", "changed_by")}
     found = page.query_part("changes", **wanted, cursor=page.request.GET.get("cursor"))
     add_words(page, found["items"])
-    kinds = sorted(_LABELS.items(), key=lambda it: it[1])
+    kinds = sorted(KIND_LABELS.items(), key=lambda it: it[1])
     return page.render_list("changes/list", {"wanted": wanted, "found": found, "kinds": kinds}, found)
 
 
@@ -96,17 +94,6 @@ def erase(page: ViewPage, key: int) -> HttpResponse:
     page.change("erase_change_values", key)
     messages.success(page.request, "The values were erased from the change log.")
     return redirect(page.url("change", key))
-
-
-def add_words(page: ViewPage, changes: list[Json]) -> None:
-    """Give each change its `author`, its `label`, and the names of the clusters that are its `sources`."""
-    add_authors(page, changes)
-    names = None
-    for change in changes:
-        change["label"] = _LABELS.get(change["kind"], "Setting")
-        if sources := {it["source_cluster_id"] for it in change["versions"]} - {None}:
-            names = names or {str(pk): name for pk, name in selectors.cluster_names(page.actor)}
-            change["sources"] = sorted({names.get(it, "another cluster") for it in sources})
 
 
 def _read(page: ViewPage, key: int) -> Json:

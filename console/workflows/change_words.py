@@ -4,6 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from console.workflows.authors import add_authors
+from console.workflows.page import Json, ViewPage
+from provisioning import selectors
+from provisioning.workflows.contract import members_of
+
+KIND_LABELS = members_of("LoggedChangeQuery")["kind"]["labels"]
+
 _WORDS = {
     "ms": "(ms)",
     "kafka": "Kafka",
@@ -34,3 +41,14 @@ def _name_field(path: str) -> str:
         return _FIELDS[path]
     text = " ".join(_WORDS.get(word, word) for part in path.split(".") for word in part.removeprefix("is_").split("_"))
     return text[:1].upper() + text[1:]
+
+
+def add_words(page: ViewPage, changes: list[Json]) -> None:
+    """Give each change its `author`, its `label`, and the names of the clusters that are its `sources`."""
+    add_authors(page, changes)
+    names = None
+    for change in changes:
+        change["label"] = KIND_LABELS.get(change["kind"], "Setting")
+        if sources := {it["source_cluster_id"] for it in change["versions"]} - {None}:
+            names = names or {str(pk): name for pk, name in selectors.cluster_names(page.actor)}
+            change["sources"] = sorted({names.get(it, "another cluster") for it in sources})

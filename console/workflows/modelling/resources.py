@@ -16,7 +16,7 @@ from django.utils.http import content_disposition_header
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, NotFound
-from console.workflows.change_log import add_words
+from console.workflows.change_words import add_words
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning import selectors
 from provisioning.domain.releases import Feature
