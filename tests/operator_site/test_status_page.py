@@ -223,8 +223,9 @@ def test_the_static_copy_has_all_that_its_page_refers_to(fleet, settings, tmp_pa
     copy = StatusCopier()
     with served_store(tmp_path) as store:
         settings.STATUS_STORE = asdict(store) | {"secret_key": "wrong"}
-        with pytest.raises(Temporary, match="Check the settings FLOWPLANE_STATUS_S3_"):
+        with pytest.raises(Temporary) as raised:
             copy()
+        assert "check the settings FLOWPLANE_STATUS_S3_" in raised.value.internal
         settings.STATUS_STORE = asdict(store)
         copy()
         client = Minio(

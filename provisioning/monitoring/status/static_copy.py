@@ -47,6 +47,7 @@ class StatusCopier:
         except (Temporary, Permanent) as error:
             # The error's own message is about the backup store.
             cause = getattr(error.__cause__, "code", type(error.__cause__).__name__)
-            message = "The status page could not be copied. Check the settings FLOWPLANE_STATUS_S3_*."
-            raise Temporary(message, internal=str(cause)) from None
+            raise Temporary(
+                "The status page could not be copied.", internal=f"{cause}; check the settings FLOWPLANE_STATUS_S3_*"
+            ) from None
         self._has_assets = True
