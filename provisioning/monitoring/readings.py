@@ -30,10 +30,10 @@ from provisioning.domain.health import NodeState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading, Region
 from provisioning.models.clusters import HAS_CEILING
+from provisioning.services.fleet_pass import FleetPass
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
-from tenants.periodic import isolating
 
 logger = logging.getLogger(__name__)
 
@@ -84,15 +84,16 @@ def read_due() -> None:
     # The smallest region comes first, and leaves the rest of its share of the time to the larger ones.
     regions = list(running.values_list("region").annotate(total=Sum("size__nodes")).order_by("total"))
     end = monotonic() + PASS_SECONDS
+    fleet = FleetPass()
     for done, (region_id, total) in enumerate(regions):
         now = monotonic()
         seconds = (end - now) / (len(regions) - done)
         rows = due.filter(region=region_id)
         # In a smaller region, every cluster's turn comes as soon as it is due.
         if total > NODES_PER_PASS * PASSES_PER_INTERVAL:
-            _read_some(_list_urgent(rows, Region.objects.get(pk=region_id)), total, now + seconds / 2)
+            _read_some(fleet, _list_urgent(rows, Region.objects.get(pk=region_id)), total, now + seconds / 2)
         nodes = max(NODES_PER_PASS, ceil(total / PASSES_PER_ROTATION))
-        _read_some(list(rows[:nodes]), nodes, now + seconds)
+        _read_some(fleet, list(rows[:nodes]), nodes, now + seconds)
 
 
 def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
@@ -112,15 +113,17 @@ def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
     return list(dict.fromkeys([*rows.filter(is_urgent), *rows.filter(may_grow)]))
 
 
-def _read_some(rows: list[Cluster], left: int, deadline: float) -> None:
+def _read_some(fleet: FleetPass, rows: list[Cluster], left: int, deadline: float) -> None:
     for row in rows:
-        with isolating(row) as outcome:
+        if fleet.skips(row):
+            return
+        with fleet.visit(row) as outcome:
             _read_figures(row)
         if outcome.error:
             # It goes to the end of the queue, or it would keep the region's other clusters from being read.
             _record(row, [])
-            return
-        if (left := left - row.size.nodes) <= 0 or monotonic() >= deadline:
+        left -= row.size.nodes
+        if left <= 0 or monotonic() >= deadline:
             return
 
 

@@ -28,6 +28,7 @@ from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
 from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
+from provisioning.services.fleet_pass import FleetPass, is_regions_failure
 from provisioning.services.operator.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.stores import lost_backups, store_cleanup
 from tenants import tokens
@@ -160,7 +161,7 @@ def list_due_removals() -> list[UUID]:
 def clean_up_regions() -> None:
     """Delete the backups and orphans that are due for removal.
 
-    Deletions run one at a time, so that a region with a temporary error can be skipped for the rest of the pass.
+    Deletions run one at a time, so that a region that has failed can be skipped for the rest of the pass.
     Otherwise the pass would wait for each of its deletions.
     """
     skipped = _unwritable_slugs()
@@ -244,12 +245,12 @@ def _delete_store_folders(orphan: Orphan, backend: ClusterBackend) -> bool:
 
 
 def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skipped: set[str]) -> tuple[bool, str]:
-    """Run `remove` and return (is gone, error message). After a temporary error, add the region to `skipped`."""
+    """Run `remove` and return (is gone, error message). After its own failure, add the region to `skipped`."""
     try:
         return remove(executor.backend_of(region.slug, region.backend)), ""
     except ControlPlaneError as error:
         logger.warning("deletion failed in region %s: %s (%s)", region.slug, error.code, error.internal)
-        if isinstance(error, Temporary):
+        if is_regions_failure(error):
             skipped.add(region.slug)
         return False, error.message
     except Exception:  # error boundary: one failed deletion must not block the others
@@ -262,19 +263,18 @@ def clean_up_store() -> None:
 
     A region whose store fails is skipped for the rest of the pass.
     """
-    failed: set[str] = set()
+    fleet = FleetPass()
     for _ in range(CLEANUPS_PER_PASS):
-        row = store_cleanup.claim_due(excluded_regions=failed)
+        row = store_cleanup.claim_due(excluded_regions=fleet.paused_regions)
         if row is None:
             return
-        with isolating(row) as outcome:
+        with fleet.visit(row) as outcome:
             try:
                 _clean_up_folder(row)
             except ControlPlaneError as error:
                 log_failure(f"the store cleanup of cluster {row.pk}", error)
                 store_cleanup.record_failure(row, error.message, is_temporary=isinstance(error, Temporary))
-                if isinstance(error, Temporary):
-                    failed.add(row.region_id)
+                fleet.note_error(row.region_id, error)
         if outcome.error:
             store_cleanup.record_failure(row, _message_of(outcome.error), is_temporary=False)
 

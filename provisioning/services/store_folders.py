@@ -21,6 +21,7 @@ from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.models import IS_RESTORING, Backup, Cluster, Move, Region
 from provisioning.models.stores import FolderRole, StoredFolder
 from tenants.periodic import claim, isolating
+from tenants.periodic.progress import Outcome
 
 # Time to correct a setting, and for all processes to get it.
 SURPLUS_GRACE = timedelta(hours=1)
@@ -187,13 +188,16 @@ def release(folders: list[StoredFolder], *fields: str) -> None:
 
 
 @contextmanager
-def noting_error(folder: StoredFolder, field: str) -> Iterator[None]:
-    """Put the block's error into a field of the folder, or clear it."""
+def noting_error(folder: StoredFolder, field: str) -> Iterator[Outcome]:
+    """Put the block's error into a field of the folder and into the outcome, or clear the field."""
     setattr(folder, field, "")
+    noted = Outcome()
     with isolating(folder.cluster) as outcome:
         try:
-            yield
+            yield noted
         except ControlPlaneError as error:
+            noted.error = error
             setattr(folder, field, error.message)
     if outcome.error:
+        noted.error = outcome.error
         setattr(folder, field, "An unexpected error occurred. See the clock process’s log.")

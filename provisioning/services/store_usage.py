@@ -6,12 +6,11 @@ from datetime import timedelta
 from uuid import UUID
 
 from billing.services.usage import backup_storage
-from common.errors import Temporary
 from provisioning import executor
 from provisioning.backends.engine.stores.cleanup import StoreFolder
 from provisioning.backends.engine.stores.store import NoBackupStore
 from provisioning.models import IS_MANAGED, Backup, Cluster, Region
-from tenants.periodic import isolating
+from provisioning.services.fleet_pass import FleetPass
 
 # A log archive changes every minute, and listing it may take a hundred requests.
 ARCHIVE_INTERVAL = timedelta(hours=6)
@@ -23,13 +22,12 @@ def request_measurement(cluster_id: UUID, *, has_archive: bool) -> None:
 
 
 def measure_due_folders() -> None:
-    """Measure folders until none is due, or the store fails. This may take minutes."""
-    while resource := backup_storage.claim_due():
-        with isolating(Cluster(pk=resource.pk)) as outcome:
+    """Measure folders until none is due. This may take minutes."""
+    fleet = FleetPass()
+    while resource := backup_storage.claim_due(excluded_regions=fleet.paused_regions):
+        with fleet.visit(Cluster(pk=resource.pk, region_id=resource.region)):
             stored_bytes = _measure_bytes(resource.pk, Region.objects.get(pk=resource.region))
             backup_storage.record_measurement(claimed=resource, stored_bytes=stored_bytes)
-        if isinstance(outcome.error, Temporary):
-            return
 
 
 def _measure_bytes(cluster_id: UUID, region: Region) -> int:

@@ -87,7 +87,7 @@ def test_a_pass_asks_few_nodes_and_a_failing_cluster_blocks_no_other(acorn, regi
     make_clusters(acorn, 4)
     Cluster.objects.update(was_healthy=True)
     region.faults["read_figures"] = [Temporary("Not now.")]
-    for count in (1, 3, 4):
+    for count in (2, 4):
         readings.read_due()
         assert ClusterReading.objects.count() == count
 

@@ -21,7 +21,7 @@ from common.errors import Permanent, Temporary
 from provisioning import services
 from provisioning.backends.engine.stores.store import NoBackupStore
 from provisioning.domain.spec import ObservedUsage
-from provisioning.errors import ResizeFailed
+from provisioning.errors import ResizeFailed, StoreUnavailable
 from provisioning.former.requests import start_on_new_engine
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
 from provisioning.reconciler import metering, periodic
@@ -371,7 +371,7 @@ def test_an_archive_is_listed_every_few_hours_and_again_after_a_failure(alice, r
     assert measure_store() == []
 
     Resource.objects.update(measure_due_at=F("measure_due_at") - store_usage.ARCHIVE_INTERVAL)
-    region.faults["store"] = [Temporary("No answer.")]
+    region.faults["store"] = [StoreUnavailable("No answer.")]
     store_usage.measure_due_folders()
     assert measure_store() == []
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from datetime import timedelta
 from uuid import UUID
 
@@ -29,9 +30,10 @@ def query_due() -> QuerySet[Resource]:
     return Resource.objects.filter(measure_due_at__lte=Now()).order_by("measure_due_at")
 
 
-def claim_due() -> Resource | None:
+def claim_due(*, excluded_regions: Collection[str] = ()) -> Resource | None:
     """Claim the most overdue measurement for `CLAIM_TTL`. Safe to call from several clock processes."""
-    return next(iter(claim(query_due(), "measure_due_at", CLAIM_TTL)), None)
+    due = query_due().exclude(region__in=excluded_regions)
+    return next(iter(claim(due, "measure_due_at", CLAIM_TTL)), None)
 
 
 @transaction.atomic

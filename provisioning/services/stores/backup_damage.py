@@ -12,14 +12,14 @@ from uuid import UUID
 from django.db.models import Q, QuerySet
 from django.db.models.functions import Now
 
-from common.errors import Permanent, Temporary
 from provisioning import executor
 from provisioning.backends.engine.stores.backup_check import BackupCheck
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
 from provisioning.domain.enums import BackupDamage, BackupState
 from provisioning.models import IS_MANAGED, Backup, Cluster
 from provisioning.services import store_folders
-from tenants.periodic import claim_each, isolating
+from provisioning.services.fleet_pass import FleetPass
+from tenants.periodic import claim_each
 
 CHECK_INTERVAL = timedelta(hours=6)
 # For a damaged backup, and after a check that has failed.
@@ -49,18 +49,15 @@ def record_restored(backup_id: UUID) -> None:
 
 def check_due() -> None:
     """Check all backups of each cluster that has a due one. A region whose store fails is skipped in this pass."""
-    failed: set[str] = set()
+    fleet = FleetPass()
 
     def query_next() -> QuerySet[Backup]:
-        due = query_due().exclude(cluster__region__in=failed)
+        due = query_due().exclude(cluster__region__in=fleet.paused_regions)
         return due.select_related("cluster__region").order_by("check_due_at")
 
     for backup in claim_each(query_next, "check_due_at", RECHECK_INTERVAL, limit=CLUSTERS_PER_PASS):
-        with isolating(backup.cluster) as outcome:
+        with fleet.visit(backup.cluster):
             _check_cluster(backup.cluster)
-        # A store's outage says nothing about the backups in it.
-        if isinstance(outcome.error, Temporary | Permanent):
-            failed.add(backup.cluster.region_id)
 
 
 def _check_cluster(row: Cluster) -> None:

@@ -12,7 +12,6 @@ from django.conf import settings
 from django.db.models import Exists, F, Func, IntegerField, OuterRef, Q, QuerySet, Subquery
 from django.db.models.functions import Now
 
-from common.errors import Permanent, Temporary
 from provisioning import executor, trust, workqueue
 from provisioning.backends.base import HasCertificates, HasStartKeys
 from provisioning.backends.engine.stores.archive import LogArchive
@@ -24,8 +23,8 @@ from provisioning.domain.key_uses import KeyHolder, KeyUse
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Backup, Cluster, ClusterKeys
+from provisioning.services.fleet_pass import FleetPass
 from tenants.db_time import database_now
-from tenants.periodic import isolating
 from tenants.tokens.fingerprints import fingerprint_of, list_master_fingerprints
 
 # This also limits the reconciliations that a rotation causes.
@@ -65,15 +64,14 @@ def select_with_data() -> QuerySet[Cluster]:
 def check_due() -> None:
     """Check the clusters that are due. A region that fails is skipped for the rest of this pass."""
     ClusterKeys.objects.exclude(cluster__in=select_with_data()).delete()
-    failed: set[str] = set()
+    fleet = FleetPass()
     for row in query_due()[:CLUSTERS_PER_PASS]:
         record = _begin_check(row)
-        if row.region_id in failed:
+        if fleet.skips(row):
             continue
-        with isolating(row) as outcome:
+        with fleet.visit(row) as outcome:
             _KeyCheck(row, record).run()
-        if isinstance(outcome.error, Temporary | Permanent):
-            failed.add(row.region_id)
+        if outcome.error:
             # Later than the skipped clusters, so that a fault of its own does not keep them from being checked.
             ClusterKeys.objects.filter(pk=row.pk).update(due_at=Now() + 2 * RECHECK_INTERVAL)
 

@@ -20,6 +20,7 @@ from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, Lifecycle
 from provisioning.models import Backup, Cluster
 from provisioning.models.stores import FolderRole, StoredFolder
 from provisioning.services import store_folders
+from provisioning.services.fleet_pass import is_regions_failure
 from tenants.db_time import database_now
 
 BATCH = 64
@@ -67,10 +68,11 @@ def _update_batch(slug: str) -> int:
     def update(folder: StoredFolder) -> None:
         if len(errors) >= THREADS:
             return
-        with store_folders.noting_error(folder, "poll_error"):
+        with store_folders.noting_error(folder, "poll_error") as outcome:
             _update_folder(folder, source, target, now, newest.get(folder.cluster_id))
-        if folder.poll_error:
+        if is_regions_failure(outcome.error):
             errors.append(folder.poll_error)
+        if outcome.error:
             # Behind the others, so that a few broken folders cannot keep those waiting.
             folder.poll_at = now + 2 * RETRY_AFTER
 

@@ -32,6 +32,7 @@ from provisioning.models import Cluster, Region
 from provisioning.models.stores import FolderRole, StoredFolder
 from provisioning.services import orphans, store_folders
 from provisioning.services.cluster.automatic_restarts import NEW_STORE, RESTART_INTERVAL, has_free_slot, request_restart
+from provisioning.services.fleet_pass import is_regions_failure
 from provisioning.services.stores import store_cleanup
 from tenants.db_time import database_now
 
@@ -61,15 +62,15 @@ def work_due() -> None:
             return
         folder = claimed[0]
         delay: timedelta | None = RETRY_AFTER
-        with store_folders.noting_error(folder, "error"):
+        with store_folders.noting_error(folder, "error") as outcome:
             try:
                 delay = work[FolderRole(folder.role)](folder, executor.all_stores()[folder.location])
             except CopyUnfinished:
                 delay = timedelta(seconds=1)
-            except Permanent:  # the store answers, so its other folders go on
+            except Permanent:
                 delay = REFUSED_RETRY_AFTER
                 raise
-        if folder.error and delay != REFUSED_RETRY_AFTER:
+        if is_regions_failure(outcome.error):
             failed.add(folder.location)
         with transaction.atomic():
             # Work that was requested meanwhile stays due.

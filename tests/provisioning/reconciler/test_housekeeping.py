@@ -15,12 +15,12 @@ import pytest
 from django.db import transaction
 from django.db.models.functions import Now
 
-from common.errors import Conflict, Permanent, Temporary
+from common.errors import Conflict, Permanent
 from provisioning import executor, selectors, services
 from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
 from provisioning.domain.spec import BackupRef, Lifecycle
-from provisioning.errors import RegionUnreachable
+from provisioning.errors import RegionUnreachable, StoreUnavailable
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.reconciler import periodic
 from provisioning.services import drills, orphans
@@ -208,7 +208,7 @@ def in_store(cluster_id: UUID) -> FoundCluster:
 def test_an_orphan_keeps_its_backups_while_the_store_does_not_answer(region: FakeRegion, elsewhere: FakeRegion) -> None:
     region.add_point(unknown := uuid4(), datetime.now(UTC))
     periodic.take_inventories()
-    region.faults["store"] = [Temporary("The store does not answer.")]
+    region.faults["store"] = [StoreUnavailable("The store does not answer.")]
     region.orphans.append(FoundCluster(running := uuid4(), parts=("an engine",)))
     periodic.take_inventories()
     entries = Orphan.objects.filter(state=OrphanState.FOUND).values_list("cluster_id", "found")

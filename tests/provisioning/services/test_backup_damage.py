@@ -5,11 +5,11 @@ from datetime import UTC, datetime
 import pytest
 from django.db.models.functions import Now
 
-from common.errors import Temporary
 from console.labels import label_for
 from provisioning import selectors, services
 from provisioning.api.schemas.backups import BackupSchema
 from provisioning.backends.engine.node import explain_failed_restore
+from provisioning.errors import StoreUnavailable
 from provisioning.models import Backup
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.selectors.backups import surplus_backups
@@ -54,7 +54,7 @@ def check_store():
 def test_a_missing_object_marks_the_backups_that_need_it_until_it_is_back(alice, cluster, region, backups):
     whole = dict(region.store.objects)
     del region.store.objects[segment_key(cluster.pk, chain_of(SINCE), 1)]
-    region.faults["store"] = [Temporary("The store is down.")]
+    region.faults["store"] = [StoreUnavailable("The store is down.")]
     assert check_store() == []
 
     assert check_store() == backups[1:]

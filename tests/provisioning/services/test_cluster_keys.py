@@ -10,13 +10,13 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from billing.models import Plan
-from common.errors import Temporary
 from provisioning import services
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus, explain_failed_restore
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.encryption import derive_key_id
 from provisioning.domain.enums import BackupState
+from provisioning.errors import StoreUnavailable
 from provisioning.models import Backup, Cluster, ClusterKeys, Region, StoredFolder
 from provisioning.monitoring import keys
 from provisioning.monitoring.keys import KeyState
@@ -82,7 +82,7 @@ def test_a_key_is_not_needed_once_the_nodes_have_changed(cluster, old):
 
 
 def test_a_key_counts_as_needed_while_the_store_cannot_be_asked(cluster, region, old):
-    region.faults["store"] = [Temporary("The store is down.")]
+    region.faults["store"] = [StoreUnavailable("The store is down.")]
 
     check()
 

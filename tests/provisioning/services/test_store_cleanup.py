@@ -13,12 +13,13 @@ from django.db.models import F
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
-from common.errors import Permanent, Temporary
+from common.errors import Permanent
 from provisioning import executor, services
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.stores.store import StoreClient
 from provisioning.domain.enums import BackupState, OperationKind, OrphanState, PauseReason
 from provisioning.domain.placement import format_minute
+from provisioning.errors import StoreUnavailable
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Installation, Operation, Orphan, Region
 from provisioning.reconciler import periodic
 from provisioning.services import orphans
@@ -226,7 +227,7 @@ def test_a_failing_store_is_tried_once_per_pass_and_blocks_no_other_region(
 ) -> None:
     failing, working = make_clusters(acorn, 3), make_clusters(acorn, 2, region="other")
     Cluster.objects.filter(organization=acorn).update(cleanup_due_at=Now())
-    region.faults["store"] = [Temporary("The backup store is not responding.")] * 3
+    region.faults["store"] = [StoreUnavailable("The backup store is not responding.")] * 3
     other_region.faults["store"] = [KeyError("a bug")]
     periodic.clean_up_store()
     assert sorted(reloaded(row).cleanup_error for row in failing) == ["", "", "The backup store is not responding."]

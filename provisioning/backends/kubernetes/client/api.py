@@ -25,6 +25,7 @@ from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.log_excerpt import MAX_BYTES, MAX_LINES
 from provisioning.backends.kubernetes.client.connection import ApiConnection
 from provisioning.backends.kubernetes.client.errors import (
+    FORBIDDEN,
     TOO_MANY_REQUESTS,
     UNAUTHORIZED,
     ObjectChanged,
@@ -47,8 +48,9 @@ METADATA_PAGE_SIZE = 2000
 # Bookmarks are optional, but the server always closes a watch at its timeout. If neither happens, the watch has hung.
 WATCH_SECONDS = 60
 WATCH_IDLE_SECONDS = 75.0
-# The API server returns these if a pod is unreachable or does not exist.
-POD_UNREACHABLE_STATUSES = frozenset({404, 500, 502, 503, 504})
+# With these, the API server refuses Flowplane. Any other error of the proxy is about the pod: it may be missing, be
+# unreachable, or have no address yet.
+PROXY_REFUSAL_STATUSES = frozenset({UNAUTHORIZED, FORBIDDEN, TOO_MANY_REQUESTS})
 NO_LOG_STATUSES = frozenset({400, 404})
 METADATA_ONLY = "application/json;as=PartialObjectMetadata{list};g=meta.k8s.io;v=v1"
 
@@ -255,7 +257,7 @@ class Api:
                 # The engine timed out, not the region, so the circuit breaker does not count it.
                 return None
         if response.status >= 400 and _is_from_api_server(response):
-            if response.status in POD_UNREACHABLE_STATUSES:
+            if response.status not in PROXY_REFUSAL_STATUSES:
                 return None
             self._raise_for_status(response, request)
         return NodeResponse(response.status, response.data)

@@ -192,6 +192,12 @@ def test_unreachable_pod_is_distinguished_from_an_engine_error(tmp_path: Path) -
     assert server.requests[0].path == "/api/v1/namespaces/ns/pods/engine-0:9600/proxy/status"
 
 
+def test_a_pod_without_an_address_has_only_not_responded(tmp_path: Path) -> None:
+    with scripted(Reply(400, {"kind": "Status", "reason": "BadRequest", "message": "address not allowed"})) as server:
+        api = client_of(kubeconfig(tmp_path, server.port))
+        assert api.request_pod("ns", "engine-0", 9600, "GET", "status", RequestTimeouts(8, 8)) is None
+
+
 def test_engine_timeout_does_not_open_the_circuit_breaker(tmp_path: Path) -> None:
     timeouts = RequestTimeouts(connect=0.2, read=0.2)
     with scripted(Reply(lines=(), hangs=True)) as server:
