@@ -254,6 +254,14 @@ class CanSleep(Protocol):
 
 
 @runtime_checkable
+class HasStartSettings(Protocol):
+    """A backend with settings that reach a node only when it starts."""
+
+    def read_start_digest(self) -> str:
+        """Return a digest of those settings, as this process has them. It sends no request."""
+
+
+@runtime_checkable
 class KeepsRevocations(Protocol):
     """A backend whose region keeps revocations for a single node that does not run."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import StrEnum
 
 from flowplane_shared.sleep import SleepPhase
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
@@ -17,6 +18,16 @@ NO_WAKER = (
 )
 
 
+class Room(StrEnum):
+    """What a node needs of its region in order to start."""
+
+    MEMORY = "memory"
+    CPU = "cpu"
+    DISK_SLOT = "disk_slot"
+    POD_SLOT = "pod_slot"
+    QUOTA = "quota"
+
+
 @dataclass(frozen=True, slots=True)
 class ObservedSleep:
     """What is known of a single node's rest.
@@ -26,7 +37,9 @@ class ObservedSleep:
         is_used: it has had an authenticated call or a timer since its last sleep.
         has_senders: it has inbound webhooks or sender keys. For a sleeper: it was allowed to fall asleep with those.
         used_since: when that use began, in seconds since 1970 by the node's clock; 0 if that is unknown.
-        lacks_room: its wake is overdue, and waits for memory in its region.
+        lacks_room: its wake is overdue, and waits for room in its region.
+        missing_room: what the region lacks for that.
+        lacks_data: its data is gone, but the region would still wake it, on an empty disk.
         is_unneeded: at most its own duties keep it awake. A request to sleep then resets `is_used`, even if refused.
     """
 
@@ -35,6 +48,8 @@ class ObservedSleep:
     has_senders: bool = False
     used_since: int = 0
     lacks_room: bool = False
+    missing_room: Room = Room.MEMORY
+    lacks_data: bool = False
     is_unneeded: bool = False
 
     @property

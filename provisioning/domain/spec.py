@@ -404,7 +404,7 @@ class ObservedCluster:
         backup: the state of the pending backup; ABSENT if there is none.
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
-        has_outdated_settings: a running node was started before its region's settings changed.
+        has_outdated_settings: a running or sleeping node has settings from before its region's changed.
         has_reservation: the region holds capacity for a restart of this cluster.
         damage: a message about unreadable data that keeps the engine from starting, or "".
         damaged_cells: the cells that have that damage.
@@ -426,6 +426,7 @@ class ObservedCluster:
         exits: the exits that the region still shows, at most one for each node.
         sleep: a sleeping node counts as running, responding and healthy. Only this tells it from one that is awake.
         can_sleep: the region can wake the cluster without Flowplane.
+        repairs_asleep: the `drift` can be repaired without a wake.
         wakes_slowly: that may take longer than the sender of a webhook waits.
     """
 
@@ -468,6 +469,7 @@ class ObservedCluster:
     exits: tuple[NodeExit, ...] = ()
     sleep: ObservedSleep = field(default_factory=ObservedSleep)
     can_sleep: bool = False
+    repairs_asleep: bool = False
     wakes_slowly: bool = False
 
     @property

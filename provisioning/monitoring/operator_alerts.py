@@ -61,6 +61,7 @@ from provisioning.monitoring import capacity, installation, kept, keys, stores
 from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
+from provisioning.services import region_settings
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 from tenants.services import sign_in_outages
@@ -351,6 +352,12 @@ OPERATOR_ALERTS = {
         Cluster,
         _behind_channel,
         lambda row: f"It runs {row.release_id}. The channel “{row.channel}” is at {row.channel.default_release_id}.",
+    ),
+    "settings": OperatorAlert(
+        "With their region’s earlier settings",
+        Cluster,
+        lambda rows: region_settings.select_outdated(rows.managed()),
+        lambda row: _message_of(row, ConditionType.APPLIED) or "It has not been compared with the new ones yet.",
     ),
     "former": OperatorAlert(
         "On a former engine",

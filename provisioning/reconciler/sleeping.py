@@ -17,9 +17,10 @@ from provisioning.backends.base import CanSleep, ClusterBackend
 from provisioning.backends.engine.node import Node
 from provisioning.domain import sleep
 from provisioning.domain.enums import StepKind
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import NoCapacity
-from provisioning.planner import Action, SleepAction, StopEngine, Wait
+from provisioning.planner import Action, RepairDrift, SleepAction, StopEngine, Wait
 from provisioning.reconciler import delays, engine_access, metering
 from provisioning.services import ReconcileResult
 from provisioning.services.maintenance.waves.members import find_end_of_observation
@@ -30,10 +31,14 @@ from tenants.services.revocations import list_revocations
 logger = logging.getLogger(__package__)
 
 WAKING = "The cluster is waking up."
-_NO_ROOM = (
-    "The region has no memory to wake this cluster, or a quota refuses it. Suspend another cluster, give the region "
-    "more memory, or raise that quota."
-)
+# What is missing, and what an operator can do about it.
+_MISSING_ROOM = {
+    sleep.Room.MEMORY: ("memory", "Suspend another cluster, or give the region more memory."),
+    sleep.Room.CPU: ("CPU", "Suspend another cluster, or add a machine."),
+    sleep.Room.DISK_SLOT: ("machine that can attach another disk", "Add a machine in the zone of its volume."),
+    sleep.Room.POD_SLOT: ("machine with room for another pod", "Add a machine in the zone of its volume."),
+    sleep.Room.QUOTA: ("quota left", "Raise the quota that refuses its pod."),
+}
 # A fleet upgrade that nobody continues must not keep its members awake for ever.
 _WAVE_PATIENCE = timedelta(days=1)
 
@@ -50,8 +55,17 @@ def advance(
     if observed.sleep.lacks_room and inputs.desired.lifecycle is Lifecycle.RUNNING and isinstance(backend, CanSleep):
         # The node does not hang, and a restart would take memory that the region lacks.
         backend.wake(inputs.desired, fencing_token=row.fencing_token)
-        raise NoCapacity(_NO_ROOM, resource="memory")
-    is_needed = bool(action or inputs.open_operation_id or inputs.side_operations or lacks_revocation)
+        missing, advice = _MISSING_ROOM[observed.sleep.missing_room]
+        message = with_note(f"The region has no {missing} to wake this cluster. Flowplane keeps trying.", advice)
+        raise NoCapacity(message, resource=observed.sleep.missing_room.value)
+    if observed.sleep.lacks_data and inputs.desired.lifecycle is Lifecycle.RUNNING:
+        # The next call would get it an empty volume, which would then pass for damaged data.
+        services.record_action()
+        backend.stop(inputs.desired, (0,), fencing_token=row.fencing_token)
+        return None
+    is_upkeep = isinstance(action, RepairDrift) and observed.sleep.is_away and observed.repairs_asleep
+    has_work = action is not None and not is_upkeep
+    is_needed = bool(has_work or inputs.open_operation_id or inputs.side_operations or lacks_revocation)
     is_needed = is_needed or _is_needed_by_wave(inputs, backend, observed)
     match planner.plan_sleep(inputs.desired, observed, is_needed=is_needed):
         case SleepAction.SEND_SETTING:

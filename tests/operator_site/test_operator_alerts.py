@@ -117,6 +117,7 @@ def break_rows(person):
         "lost": {"is_lost": True},
         "undrained": {"region": draining},
         "behind": {"channel": "next"},
+        "settings": {"conditions": [{"type": "Applied", "status": "True", "reason": "RegionSettingsChanged"}]},
         "unsupported": {"release": Release.objects.create(version="1.99.0", supported_until="2020-01-01")},
         "former": {"release": Release.objects.create(version="8.5.8")},
     }

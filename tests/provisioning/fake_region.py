@@ -483,6 +483,9 @@ class FakeRegion:
     def write_region_record(self, record: Mapping[str, Any]) -> None:
         self.region_record = record
 
+    def read_start_digest(self) -> str:
+        return self.settings_digest
+
     def read_region_record(self) -> Mapping[str, Any]:
         self._raise("read_region_record", self.faults)
         return self.region_record

@@ -404,6 +404,14 @@ groups:
           concern: behind
           summary: A later release is waiting for {{ $value }} clusters in {{ $labels.region }}.
           runbook: docs/admin/catalogue.md
+      - alert: FlowplaneRegionSettingsPending
+        expr: max without (instance, pod) (flowplane_concerns{concern="settings"}) > 0
+        for: 14d
+        labels: {severity: info}
+        annotations:
+          concern: settings
+          summary: The new settings of {{ $labels.region }} have not reached {{ $value }} clusters.
+          runbook: docs/admin/kubernetes.md#changing-the-values-later
       - alert: FlowplaneFormerEngines
         expr: max without (instance, pod) (flowplane_concerns{concern="former"}) > 0
         for: 14d

@@ -68,17 +68,21 @@ def finalize(rendered: Iterable[Object], workload: Workload, *, starts: int) -> 
     return tuple(_finalize_object(obj, workload, starts) for obj in rendered)
 
 
-def apply_objects(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> None:
+def apply_objects(api: Api, fenced: FencedNamespace, finalized: Iterable[Object], *, is_asleep: bool = False) -> None:
     """Apply objects in order, with one request each. Existing policy objects are only written if they differ.
 
     Server-side apply keeps list entries that other managers added (a port, a variable, a container). Flowplane treats a
     list as one value, so removing such entries takes another request.
+
+    Raises:
+        ObjectChanged: the StatefulSet of a cluster that `is_asleep` has changed. The waker may have started it, and
+            another attempt would stop it again.
     """
     finalized = tuple(finalized)
     policies = {} if fenced.is_new else _list_policies(api, fenced, finalized)
     answers: list[tuple[Object, Object]] = []
     for obj in finalized:
-        if obj["kind"] == STATEFUL_SET.name:
+        if obj["kind"] == STATEFUL_SET.name and not is_asleep:
             answers.append((obj, apply_stateful_set(api, fenced, obj)))
         elif (live := policies.get(key_of(obj))) is not None:
             if diff_object(obj, live):

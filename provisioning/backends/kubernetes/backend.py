@@ -36,6 +36,7 @@ from provisioning.backends.kubernetes.data_checks import (
     require_safe_restart,
     require_safe_start,
 )
+from provisioning.backends.kubernetes.failed_starts import has_failed_start, list_failed_pods
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.left_revocations import leave_revocations
@@ -49,6 +50,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     SECRET,
     STATEFUL_SET,
     WORKLOAD_KINDS,
+    Object,
     kinds_in,
     meta,
     name_in,
@@ -145,6 +147,10 @@ class KubernetesBackend:
     def read_chain(self, cluster_id: UUID) -> bytes:
         """See `HasCertificates`. Takes one request."""
         return apply.key_pair_in(self._api.get(SECRET, namespace_of(cluster_id), TLS)).chain
+
+    def read_start_digest(self) -> str:
+        """See `HasStartSettings`."""
+        return self._settings.start_digest
 
     def read_start_key(self, cluster_id: UUID, node_id: int, uptime: timedelta) -> str:
         """See `HasStartKeys`. Takes one request."""
@@ -266,8 +272,15 @@ class KubernetesBackend:
             return
         require_not_terminating(fenced)
         workload = read_workload(self._api, desired.cluster_id)
+        if workload.is_asleep and workload.template.is_current(desired):
+            self._prune(fenced, self._writer.apply_to_sleeper(desired, fenced, workload))
+            return
         if workload.is_stopped:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
+            return
+        if has_failed_start(desired, workload, self._settings.start_digest):
+            self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+            self._writer.delete_pods(fenced, list_failed_pods(desired, workload, self._settings.start_digest).values())
             return
         if workload.awaits_restart(desired):
             kinds = [kind for kind in kinds_in(self._settings.values) if kind.name not in WORKLOAD_KINDS]
@@ -278,7 +291,9 @@ class KubernetesBackend:
             sets = self._charts.render_stateful_sets(workload.render_input(desired))
             apply.apply_objects(self._api, fenced, apply.finalize(sets, workload, starts=workload.starts))
             return
-        finalized = self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+        self._prune(fenced, self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1)))
+
+    def _prune(self, fenced: FencedNamespace, finalized: tuple[Object, ...]) -> None:
         apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 

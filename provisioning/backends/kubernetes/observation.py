@@ -29,8 +29,13 @@ from provisioning.backends.engine.node import (
     find_restore_failure,
     report_of_sleeper,
 )
-from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.data_checks import would_lose_data
+from provisioning.backends.kubernetes.failed_starts import (
+    FAILED_START_DRIFT,
+    LATE_SECONDS,
+    has_failed_start,
+    has_outdated_settings,
+)
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod
@@ -39,11 +44,12 @@ from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.sleep import find_phase, lacks_room_to_wake
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.sleep import ObservedSleep
+from provisioning.domain.sleep import ObservedSleep, Room
 from provisioning.domain.spec import (
     DesiredCluster,
     Endpoint,
@@ -67,8 +73,6 @@ MANAGEMENT_FAILURE = with_note(
 )
 # The edge kinds that expose the cluster's own Service, and the field with the port that clients use.
 SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
-# A start takes a few seconds, and several times that on a busy machine.
-LATE_SECONDS = 30.0
 # Namespace, StatefulSet, pods, claims, node status, and one list per kind, for a single node. A test checks this count.
 OBSERVE_REQUESTS = 13
 _PASSING_MESSAGES = (STARTING_MESSAGE, NodeStatus.STOPPING.message)
@@ -132,7 +136,7 @@ class Observation:
             absent,
             exists=True,
             nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
-            drift=self._objects.drift,
+            drift=self._drift,
             may_lack_isolation=self._objects.may_lack_isolation,
             management_failure=self._explain_unreachable_port(),
             data=download.state,
@@ -158,8 +162,12 @@ class Observation:
         reports = {node_id: state.report for node_id, state in self._objects.nodes.items()}
         observed = with_reports(observed, self._desired, reports)
         observed = with_health(observed, self._desired, dict(self._list_reports_for_clients()))
-        if lacks_room_to_wake(self._desired, self._workload, self._objects.warnings):
-            observed = replace(observed, sleep=ObservedSleep(lacks_room=True))
+        if self._workload.is_asleep and not self._workload.node_claims:
+            observed = replace(observed, sleep=ObservedSleep(lacks_data=True))
+        elif lacks_room_to_wake(self._desired, self._workload, self._objects.warnings) and not self._has_failed_start:
+            # Without a pod, the scheduler has not been asked.
+            missing = self._pods.get(0, Pod({})).missing_room or Room.QUOTA
+            observed = replace(observed, sleep=ObservedSleep(lacks_room=True, missing_room=missing))
         observed = with_damage(observed, self._desired.size, self._damaged_nodes)
         return with_loss(observed, self._desired, choose_loss(self._desired, reports))
 
@@ -183,8 +191,10 @@ class Observation:
             absent,
             exists=True,
             nodes=(node,),
-            drift=self._objects.drift,
+            drift=self._drift,
             may_lack_isolation=self._objects.may_lack_isolation,
+            repairs_asleep=self._objects.drift != SEALING_KEYS_DRIFT,
+            has_outdated_settings=self._has_outdated_settings(self._pods.get(0, template)),
             observe_requests=self._count_requests(),
             endpoint=self._endpoint(),
             restarts=self._workload.starts,
@@ -264,8 +274,19 @@ class Observation:
         return own if own.raw else self._workload.template
 
     def _has_outdated_settings(self, pod: Pod) -> bool:
-        misses_store = any(self._workload.template.store) and not any(pod.store)
-        return is_outdated(pod.settings_digest, self._settings.start_digest, misses_store=misses_store)
+        return has_outdated_settings(pod, self._workload, self._start_digest)
+
+    @cached_property
+    def _start_digest(self) -> str:
+        return self._settings.start_digest
+
+    @cached_property
+    def _has_failed_start(self) -> bool:
+        return has_failed_start(self._desired, self._workload, self._start_digest)
+
+    @property
+    def _drift(self) -> str:
+        return self._objects.drift or (FAILED_START_DRIFT if self._has_failed_start else "")
 
     def _state(self, node_id: int) -> NodeState:
         return self._objects.nodes.get(node_id, NodeState())

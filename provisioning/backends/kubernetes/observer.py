@@ -57,6 +57,7 @@ from provisioning.backends.kubernetes.objects.names import (
 )
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS, SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes.store_access import STORE_KEY, key_file_in
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
@@ -151,9 +152,8 @@ class ClusterObserver:
         assert objects.namespace is not None
         self.settings.require_image()
         workload = objects.workload
-        inputs = workload.render_input(desired)
-        is_asleep = workload.wake_at is not None and not workload.replicas
-        skipped = WORKLOAD_KINDS if is_asleep or workload.awaits_restart(desired) else frozenset()
+        inputs = workload.render_input(desired, 0 if workload.is_asleep else None)
+        skipped = WORKLOAD_KINDS if workload.awaits_restart(desired) else frozenset()
         # The set of kinds does not depend on cluster-specific values.
         kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs) if obj["kind"] not in skipped}
         extra = extra_metadata(self.settings.values, desired.cluster_id)
@@ -181,6 +181,12 @@ class ClusterObserver:
         if not is_annotated:
             return _NAMESPACE_DRIFT, False
         drift = first_difference(wanted, live, admitted)
+        if drift and workload.is_asleep:
+            # The keys come last, so that the node wakes with all other objects up to date.
+            sealing_keys = (SECRET.name, SEALING_KEYS)
+            others = [obj for obj in wanted if key_of(obj) != sealing_keys]
+            live.pop(sealing_keys, None)
+            return first_difference(others, live, admitted) or SEALING_KEYS_DRIFT, False
         if drift and not skipped and workload.has_unrecorded_data(desired):
             return UNRECORDED_DATA_DRIFT, False
         return drift, False

@@ -109,6 +109,11 @@ class Workload:
         return time_in(self.stateful_set or {}, WAKE_AT)
 
     @property
+    def is_asleep(self) -> bool:
+        """Whether it has no pod until the waker starts one."""
+        return self.wake_at is not None and not self.replicas
+
+    @property
     def has_slept_with_webhooks(self) -> bool:
         return SLEPT_WITH_WEBHOOKS in annotations_in(self.stateful_set or {})
 

@@ -35,6 +35,7 @@ from provisioning.backends.kubernetes.objects.names import (
 )
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
 from provisioning.backends.kubernetes.volumes import VolumeGrowth
 from provisioning.backends.kubernetes.workload import Workload
@@ -96,6 +97,19 @@ class ClusterWriter:
         finalized = (*copied, *apply.finalize(others, workload, starts=workload.starts))
         self._require_cluster_secret(desired, fenced, secrets, finalized)
         apply.apply_objects(self.api, fenced, finalized)
+        return finalized
+
+    def apply_to_sleeper(
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload
+    ) -> tuple[Object, ...]:
+        """Apply all objects but the sealing keys, without a wake. Return all objects."""
+        secrets = self._ensure_secrets(desired, fenced, workload)
+        rendered = self.charts().render(workload.render_input(desired, 0), secrets)
+        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        copies.delete_retyped(self.api, desired.cluster_id, copied)
+        finalized = (*copied, *apply.finalize(rendered, workload, starts=workload.starts))
+        others = (obj for obj in finalized if key_of(obj) != (SECRET.name, SEALING_KEYS))
+        apply.apply_objects(self.api, fenced, others, is_asleep=True)
         return finalized
 
     def _ensure_secrets(self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload) -> ClusterSecrets:

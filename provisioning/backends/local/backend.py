@@ -197,6 +197,10 @@ class LocalBackend:
                 stopping.request_stop(cluster.node(node_id))
         refresh_ledger(self._region, self._settings)
 
+    def read_start_digest(self) -> str:
+        """See `HasStartSettings`."""
+        return self._settings.start_digest
+
     def can_wake(self) -> bool:
         """See `CanSleep`."""
         return True

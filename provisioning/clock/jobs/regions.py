@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from provisioning.clock.declaration import PeriodicJob
 from provisioning.reconciler import engine_access, periodic
+from provisioning.services import region_settings
 from provisioning.services.moves import remains
 from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks
@@ -63,6 +64,13 @@ JOBS = (
         interval=timedelta(seconds=2),
         time_limit=timedelta(minutes=2),
         may_run_on_stale_database=True,
+    ),
+    PeriodicJob(
+        name="region_settings",
+        purpose="Notices that a region’s settings have changed, and has its clusters compared with them.",
+        run=region_settings.follow_changes,
+        interval=timedelta(minutes=1),
+        time_limit=timedelta(minutes=5),
     ),
     PeriodicJob(
         name="inventory",

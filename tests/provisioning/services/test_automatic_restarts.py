@@ -1,11 +1,16 @@
 """A region's new settings reach its replicated clusters without an outage."""
 
+from datetime import timedelta
+
 import pytest
+from django.db.models.functions import Now
 
 from common.errors import Permanent
 from provisioning import services
-from provisioning.models import Operation
+from provisioning.models import Cluster, Operation
+from provisioning.services import region_settings
 from provisioning.services.cluster import automatic_restarts
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reloaded
 
@@ -59,3 +64,56 @@ def test_a_restart_that_has_stalled_its_cluster_holds_back_the_rest(alice, creat
     services.request_deletion(actor=alice.actor, cluster_id=first.pk, purge=True)
     automatic_restarts.restart_outdated()
     assert second.operations.filter(kind="restart").exists()
+
+
+def count_restarts():
+    return Operation.objects.filter(kind="restart").count()
+
+
+def test_one_cluster_tries_new_settings_before_the_others_get_them(create_outdated):
+    run_jobs("region_settings")
+    first, *_ = create_outdated("resilient", "resilient", "resilient")
+    for _ in range(2):
+        run_jobs("automatic_restarts")
+    assert count_restarts() == 1
+
+    reconcile_now(first, 8)
+    run_jobs("automatic_restarts")
+
+    assert count_restarts() == 3
+
+
+def test_a_failed_first_restart_holds_the_settings_back_until_they_are_corrected(create_outdated, region):
+    run_jobs("region_settings")
+    first, second = create_outdated("resilient", "resilient")
+    region.faults["start"] = [Permanent("A policy in the region rejected the pod.")] * 3
+    run_jobs("automatic_restarts")
+    reconcile_now(first, 3)
+    run_jobs("automatic_restarts")
+    assert list(Operation.objects.filter(kind="restart").values_list("state", flat=True)) == ["failed"]
+
+    region.faults.clear()
+    region.settings_digest = "corrected"
+    Operation.objects.update(created_at=Now() - automatic_restarts.RESTART_INTERVAL)
+    for _ in range(3):
+        reconcile_now(first, 8)
+        reconcile_now(second, 8)
+        run_jobs("automatic_restarts")
+
+    for row in (first, second):
+        assert row.operations.filter(kind="restart").latest("created_at").state == "succeeded"
+    assert not region_settings.select_outdated(Cluster.objects.all())
+
+
+def test_clusters_count_as_outdated_and_become_due_as_soon_as_the_settings_change(alice, region, monkeypatch):
+    monkeypatch.setattr(region_settings, "RESTART_TIME", timedelta())
+    row = create_healthy(alice, cluster_request())
+    Cluster.objects.update(due_at=Now() + timedelta(hours=6))
+    run_jobs("region_settings")
+    assert not region_settings.select_outdated(Cluster.objects.all())
+
+    region.settings_digest = "new"
+    run_jobs("region_settings", "region_settings")
+
+    assert list(region_settings.select_outdated(Cluster.objects.all())) == [row]
+    assert Cluster.objects.filter(due_at__lt=Now() + timedelta(seconds=1)).exists()

@@ -46,6 +46,9 @@ class SimulatedRegion(FakeRegion):
     wakes_slowly: bool = False
     observe_requests: int = 0
     observations: int = 0
+    wakes: int = 0
+    drift: str = ""
+    repairs_asleep: bool = True
 
     def advance(self):
         for engine in self.engines.values():
@@ -99,6 +102,8 @@ class SimulatedRegion(FakeRegion):
             restarts=max((node.starts for node in engine.nodes.values()), default=0),
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,
+            drift=self.drift,
+            repairs_asleep=self.repairs_asleep,
             can_sleep=self.has_waker,
             wakes_slowly=self.wakes_slowly,
         )
@@ -221,6 +226,10 @@ class SimulatedRegion(FakeRegion):
             if node.is_running and node.stopped_at is None:
                 node.stopped_at = self.clock.seconds
 
+    def repair(self, desired, *, fencing_token):
+        self._raise("repair", self.faults)
+        self.drift = ""
+
     def can_wake(self):
         return self.has_waker
 
@@ -235,6 +244,7 @@ class SimulatedRegion(FakeRegion):
         return True
 
     def wake(self, desired, *, fencing_token):
+        self.wakes += 1
         self._engine_of(desired, fencing_token).wake()
 
     def leave_revocations(self, cluster_id, content):

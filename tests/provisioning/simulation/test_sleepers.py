@@ -6,7 +6,10 @@ import pytest
 from django.template.loader import render_to_string
 
 from billing.models import InstanceGap, UsageSpan
+from common.errors import Permanent
 from provisioning import reconciler, services
+from provisioning.domain.sleep import ObservedSleep
+from provisioning.domain.spec import ObservedCluster, ReleaseState
 from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
 from provisioning.monitoring import readings
 from provisioning.reconciler import engine_access, periodic
@@ -336,3 +339,39 @@ def test_a_cluster_that_maintenance_keeps_awake_stays_within_its_regions_request
     world.run(600)
 
     assert world.region.observations - before <= 1
+
+
+@pytest.mark.parametrize("repairs_asleep", [True, False])
+def test_drift_wakes_a_sleeper_only_if_its_repair_needs_the_node(world, judge, repairs_asleep):
+    world.region.drift = "StatefulSet engine differs"
+    world.region.repairs_asleep = repairs_asleep
+    Cluster.objects.update(due_at=database_now())
+
+    world.run(120)
+
+    assert world.region.drift == ""
+    assert (world.region.wakes == 0) is repairs_asleep
+
+
+def test_a_repair_that_the_region_refuses_wakes_no_sleeper(world, judge):
+    world.region.drift = "StatefulSet engine differs"
+    world.region.faults["repair"] = [Permanent("The region rejected the StatefulSet.")] * 1000
+    Cluster.objects.update(due_at=database_now())
+
+    world.run(600)
+
+    assert len(world.region.faults["repair"]) < 1000
+    assert world.region.wakes == 0
+
+
+def test_a_sleeper_whose_data_is_gone_is_stopped_so_that_no_call_wakes_it(world, judge, monkeypatch):
+    stops = []
+    observed = ObservedCluster(exists=True, release=ReleaseState.READY, sleep=ObservedSleep(lacks_data=True))
+    monkeypatch.setattr(world.region, "observe", lambda _desired: observed)
+    monkeypatch.setattr(world.region, "stop", lambda _desired, nodes, **_: stops.append(nodes))
+    Cluster.objects.update(due_at=database_now())
+
+    reconciler.reconcile_once(world.cluster_id)
+
+    assert stops == [(0,)]
+    assert "its data are missing" in str(world.row.conditions)

@@ -21,11 +21,20 @@ from provisioning.backends.kubernetes.objects.names import (
     TIMELINE,
 )
 from provisioning.domain.operator_notes import with_note
+from provisioning.domain.sleep import Room
 from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.
 _VOLUME_KEYWORDS = ("persistentvolumeclaim", "storageclass", "volume node affinity")
+# The scheduler's words for a machine that is full. Each attached disk takes one of a machine's few slots.
+_MISSING_ROOM = {
+    "Insufficient memory": Room.MEMORY,
+    "exceed max volume count": Room.DISK_SLOT,
+    "Insufficient cpu": Room.CPU,
+    "Too many pods": Room.POD_SLOT,
+    "Insufficient": Room.POD_SLOT,
+}
 _START_REASONS = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 # Exit statuses caused by something outside the node.
 _CAUSES = {0: "its process was asked to stop", 137: "its process was killed", 143: "its process was asked to stop"}
@@ -184,8 +193,13 @@ class Pod:
     @property
     def lacks_room(self) -> bool:
         """Whether it waits because machines are full, rather than because none suits it."""
-        message = self._condition("PodScheduled").get("message", "")
-        return self.is_unschedulable and ("Insufficient" in message or "Too many pods" in message)
+        return self.missing_room is not None
+
+    @property
+    def missing_room(self) -> Room | None:
+        """What the machines that would suit it lack, or None."""
+        message = self._condition("PodScheduled").get("message", "") if self.is_unschedulable else ""
+        return next((room for words, room in _MISSING_ROOM.items() if words in message), None)
 
     @property
     def lacks_image(self) -> bool:
@@ -253,7 +267,8 @@ class Pod:
         scheduled = self._condition("PodScheduled")
         if scheduled.get("status") == "False":
             message = str(scheduled.get("message", ""))
-            if any(word in message.lower() for word in _VOLUME_KEYWORDS):
+            # The machines in other zones are always refused for the volume, also if those in its own zone are full.
+            if not self.lacks_room and any(word in message.lower() for word in _VOLUME_KEYWORDS):
                 return with_note("The engine is waiting for its volume.", format_message(message))
             cause = " The region has no room for it." if self.lacks_room else ""
             return with_note(f"The engine cannot be scheduled.{cause}", format_message(message))

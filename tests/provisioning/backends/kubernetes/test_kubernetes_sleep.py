@@ -93,13 +93,23 @@ def test_the_coming_peak_adds_the_sleepers_that_are_awake_together():
 
 
 @pytest.mark.parametrize(
-    ("reason", "lacks_room"),
-    [("Insufficient memory", True), ("Too many pods", True), ("node(s) had untolerated taint {gpu: yes}", False)],
+    ("reason", "missing_room"),
+    [
+        ("Insufficient memory", "memory"),
+        ("Insufficient cpu", "cpu"),
+        ("Too many pods", "pod_slot"),
+        ("node(s) exceed max volume count", "disk_slot"),
+        ("Insufficient memory, 2 node(s) had volume node affinity conflict", "memory"),
+        ("node(s) had untolerated taint {gpu: yes}", None),
+    ],
 )
-def test_only_full_machines_make_a_placeholder_hold_up_new_clusters(reason, lacks_room):
+def test_a_pod_that_finds_only_full_machines_says_what_they_lack(reason, missing_room):
     condition = {"type": "PodScheduled", "status": "False", "message": f"0/3 nodes are available: 3 {reason}."}
 
-    assert Pod({"status": {"conditions": [condition]}}).lacks_room == lacks_room
+    pod = Pod({"status": {"conditions": [condition]}})
+
+    assert pod.missing_room == missing_room
+    assert ("The region has no room for it." in pod.explain_obstacle()) is pod.lacks_room is bool(missing_room)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,158 @@
+"""A region's changed values reach its sleepers, and a corrected value heals what the wrong one has reached."""
+
+import time
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from flowplane_shared.sleep import SleepPhase
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.kubernetes import sleep
+from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.client.errors import ObjectChanged
+from provisioning.backends.kubernetes.objects.names import WAKE_AT
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
+from provisioning.backends.kubernetes.workload import read_workload
+from tests.charts.cases import merged
+from tests.provisioning.backends.conftest import served_store
+from tests.provisioning.backends.contract import await_observed, converge, with_retries
+from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully
+from tests.provisioning.backends.kubernetes_harness import REPLICATED, KubernetesHarness, make_settings
+from tests.waiting import wait_until
+
+pytestmark = pytest.mark.kubernetes
+
+MISTYPED = {"scheduling": {"nodeSelector": {"pool": "no-such-pool"}}}
+HARMLESS = {"podLabels": {"pool": "second"}}
+
+
+@pytest.fixture(scope="module")
+def harness(kubernetes, tmp_path_factory):
+    return KubernetesHarness(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
+
+
+def with_values(harness, values):
+    """Return the backend of a process that was restarted with these further values."""
+    return KubernetesBackend(replace(harness.settings, values=merged(harness.settings.values, values)))
+
+
+def read(harness, desired):
+    return with_retries(read_workload, harness.backend._api, desired.cluster_id)
+
+
+def put_to_sleep(harness, desired):
+    """A simulated pod has no engine that could agree, so only that answer is made up."""
+    reconcile_fully(harness, desired)
+    harness.await_serving(desired)
+    fenced = harness.backend._writer.acquire(desired, harness.next_token())
+    node = SimpleNamespace(sleep=lambda: int(time.time()) + 86400)
+    assert sleep.put_to_sleep(harness.backend._api, fenced, read(harness, desired), node, with_webhooks=False)
+    wait_until(lambda: not read(harness, desired).pods, "The end of the pod")
+
+
+def await_unscheduled(harness, desired, node_id):
+    def is_unscheduled():
+        pod = read(harness, desired).pods.get(node_id)
+        return pod and pod.is_unschedulable
+
+    wait_until(is_unscheduled, "The scheduler's refusal")
+
+
+def list_volumes(harness, desired):
+    return {node_id: claim["metadata"]["uid"] for node_id, claim in read(harness, desired).node_claims.items()}
+
+
+def test_a_sleeper_gets_new_values_and_repairs_without_a_wake(harness):
+    with new_cluster(harness) as desired:
+        put_to_sleep(harness, desired)
+        wake_at = read(harness, desired).wake_at
+        assert harness.backend.observe(desired).drift == ""
+        harness.namespace(desired).kubectl("delete", "resourcequota", "--all")
+        changed = with_values(harness, HARMLESS)
+        observed = changed.observe(desired)
+        assert (observed.has_outdated_settings, observed.repairs_asleep) == (True, True)
+
+        observed = converge(changed, desired, harness.next_token)
+
+        assert (observed.sleep.phase, observed.has_outdated_settings) == (SleepPhase.ASLEEP, False)
+        workload = read(harness, desired)
+        assert (workload.replicas, workload.wake_at) == (0, wake_at)
+        assert workload.template.raw["metadata"]["labels"]["pool"] == "second"
+        assert harness.namespace(desired).get("resourcequota")["items"]
+        before = changed.requests
+        changed.observe(desired)
+        assert changed.requests - before <= observed.observe_requests
+
+
+def test_a_repair_does_not_stop_a_cluster_that_has_just_woken(harness):
+    with new_cluster(harness) as desired:
+        put_to_sleep(harness, desired)
+        changed = with_values(harness, HARMLESS)
+        fenced = changed._writer.acquire(desired, harness.next_token())
+        asleep = read(harness, desired)
+        harness.namespace(desired).kubectl("scale", "statefulset/engine", "--replicas=1")
+
+        with pytest.raises(ObjectChanged):
+            changed._writer.apply_to_sleeper(desired, fenced, asleep)
+
+        assert read(harness, desired).replicas == 1
+
+
+def test_new_sealing_keys_wait_for_a_wake_and_come_after_the_values(harness, tmp_path):
+    with served_store(tmp_path) as store:
+        network = {"backupStore": {"network": {"cidr": "127.0.0.1/32", "port": 9000}}}
+        settings = replace(harness.settings, values=merged(harness.settings.values, network))
+        before = KubernetesHarness(replace(settings, store=replace(store, master_keys=("a" * 50,))), harness.cluster)
+        rotated = replace(store, master_keys=("b" * 50, "a" * 50))
+        after = KubernetesBackend(replace(settings, store=rotated, values=merged(settings.values, HARMLESS)))
+        with new_cluster(before) as desired:
+            put_to_sleep(before, desired)
+
+            observed = converge(after, desired, before.next_token, lambda observed: not observed.repairs_asleep)
+
+            assert (observed.drift, observed.has_outdated_settings) == (SEALING_KEYS_DRIFT, False)
+
+
+def test_a_corrected_value_heals_a_sleeper_that_woke_with_the_wrong_one(harness):
+    with new_cluster(harness) as desired:
+        put_to_sleep(harness, desired)
+        volumes = list_volumes(harness, desired)
+        converge(with_values(harness, MISTYPED), desired, harness.next_token)
+        harness.namespace(desired).kubectl("scale", "statefulset/engine", "--replicas=1")
+        await_unscheduled(harness, desired, 0)
+
+        converge(harness.backend, desired, harness.next_token, lambda it: it.available and not it.sleep.is_away)
+
+        assert list_volumes(harness, desired) == volumes
+
+
+def test_a_corrected_value_heals_a_rolling_restart_that_the_wrong_one_has_halted(harness):
+    with new_cluster(harness, size=REPLICATED) as desired:
+        reconcile_fully(harness, desired)
+        harness.await_serving(desired)
+        volumes = list_volumes(harness, desired)
+        mistyped = with_values(harness, MISTYPED)
+        restarted = replace(desired, requested_restarts=1)
+        with_retries(mistyped.stop, restarted, [2], fencing_token=harness.next_token())
+        await_unscheduled(harness, restarted, 2)
+        assert mistyped.observe(restarted).drift == "", "another pod with the same values would not start either"
+        assert mistyped.read_figures(desired.cluster_id, 2).status is NodeStatus.NO_RESPONSE
+
+        observed = reconcile_fully(harness, restarted)
+
+        assert all(node.healthy and node.digest == restarted.digest for node in observed.nodes)
+        assert not observed.has_outdated_settings
+        assert list_volumes(harness, desired) == volumes
+
+
+def test_a_sleeper_without_its_volume_can_be_kept_from_waking(harness):
+    with new_cluster(harness) as desired:
+        put_to_sleep(harness, desired)
+        harness.namespace(desired).kubectl("delete", "pvc", "--all")
+        await_observed(harness.backend, desired, lambda observed: observed.sleep.lacks_data)
+
+        with_retries(harness.backend.stop, desired, [0], fencing_token=harness.next_token())
+
+        assert WAKE_AT not in harness.namespace(desired).get("statefulset/engine")["metadata"]["annotations"]
+        assert not harness.backend.observe(desired).sleep.lacks_data
