@@ -168,7 +168,7 @@ class WebClient(Client):
         response = self.post(path, data, **options)
         if getattr(response, "redirect_chain", None) or response.streaming:
             return response
-        if preview_id := read_preview_id(response.text):
+        if preview_id := read_preview_id(response.content.decode(errors="replace")):
             return self.post(path, {**(data or {}), "preview_id": preview_id}, **options)
         return response
 

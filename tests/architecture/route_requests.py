@@ -44,4 +44,4 @@ def send(client: Any, method: str, route: Route, acorns: TenantResources, **othe
         return request(address, body_of(method, route, acorns), format="json")
     form = {"generation": acorns.cluster.spec_generation, "typed_name": acorns.cluster.name, "add": ids["member_id"]}
     form |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
-    return request(address, form | form_for(route.pattern))
+    return client.confirm(address, form | form_for(route.pattern))
