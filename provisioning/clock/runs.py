@@ -50,6 +50,7 @@ class Run:
         self.is_abandoned = False
         # The text of the error, if the run has ended with `Ending.DATABASE_UNAVAILABLE`.
         self.outage_reason = ""
+        self.has_lost_connection = False
         self._backlog = backlog
         self._reporter = reporter
         self._monotonic = monotonic
@@ -71,6 +72,7 @@ class Run:
             else:
                 self._backlog.clear()
                 self.record_outcome(records.BACKLOG, None)
+            self.record_outcome(records.RUN, None)
             ending = Ending.COMPLETED
         except RunStopped:
             ending = Ending.STOPPED
@@ -126,7 +128,6 @@ class Run:
     def _work(self) -> None:
         self._require_usable_database()
         self.job.run()
-        self.record_outcome(records.RUN, None)
         now = self._monotonic()
         if self.job.query_due is None or not self._backlog.wants_look(now):
             return
@@ -148,6 +149,8 @@ class Run:
         self.record_outcome(subject, code_of(error))
         if is_unavailable(error):
             self.outage_reason = " ".join(str(error).split())
+            # That is not so after a deadlock, or on a database that is only read-only.
+            self.has_lost_connection = self._database.connection is None or self._database.connection.closed
             return Ending.DATABASE_UNAVAILABLE
         log_failure(f"the periodic job {self.job.name}", error)
         return Ending.FAILED

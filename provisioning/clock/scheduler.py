@@ -1,7 +1,7 @@
 """Decides which periodic job starts when. Its own thread never waits for a job or for the database.
 
-No job starts before the check for a stale database has ended: at the start of the process, after an outage of the
-database, and whenever the last check is old. Apart from that, jobs do not wait for each other.
+No job starts before the check for a stale database has ended: at the start of the process, after a lost connection to
+the database, and whenever the last check is old. Apart from that, jobs do not wait for each other.
 """
 
 from __future__ import annotations
@@ -171,11 +171,12 @@ class Scheduler:
     def _finish(self, entry: _Entry, ending: Ending) -> None:
         now = self._monotonic()
         has_outage_ended = entry.ending is Ending.DATABASE_UNAVAILABLE and ending is Ending.COMPLETED
+        has_lost_connection = entry.run is not None and entry.run.has_lost_connection
         entry.run = None
         entry.ending = ending
         if ending is not Ending.COMPLETED:
             entry.due_second = min(entry.due_second, entry.started_second + RETRY_SECONDS)
-        if ending is Ending.DATABASE_UNAVAILABLE:
+        if has_lost_connection:
             # The database that comes back may be a restored one.
             self._check_ended_at = self._check_completed_at = -math.inf
             self._check.due_second = min(self._check.due_second, self._check.started_second + 1)

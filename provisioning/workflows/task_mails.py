@@ -14,9 +14,10 @@ from django.db.models import Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError, NotPermitted
-from provisioning import policy, selectors
+from provisioning import conditions, policy, selectors
+from provisioning.domain.enums import ConditionType, is_true
 from provisioning.errors import ViewUnreachable
-from provisioning.models import Cluster, TaskSubscription
+from provisioning.models import TaskSubscription
 from provisioning.selectors.alerts import query_task_subscriptions
 from provisioning.selectors.clusters import is_within
 from provisioning.workflows.contract import ROUTES
@@ -57,20 +58,25 @@ def set_task_mails(*, actor: Actor, cluster_id: UUID, is_subscribed: bool) -> No
 
 def check_due() -> None:
     """Read the counters that are due, and queue the mails. Calls the clusters. Safe to run concurrently."""
-    due = query_due().select_related("membership__user").order_by("check_at")
+    due = query_due().select_related("cluster", "membership__user").order_by("check_at")
     for row in claim_each(due.all, "check_at", CHECK_INTERVAL, limit=CHECK_BATCH):
-        with isolating(Cluster(pk=row.cluster_id)) as outcome:
-            _record(row, _fetch_counter(row))
-        if outcome.error:
-            TaskSubscription.objects.filter(cluster=row.cluster_id).update(check_at=Now() + RETRY_INTERVAL)
+        with isolating(row.cluster):
+            _check(row)
 
 
-def _fetch_counter(row: TaskSubscription) -> int:
+def _check(row: TaskSubscription) -> None:
     try:
-        return fetch_counter(row)
+        counter = fetch_counter(row)
     except ControlPlaneError as error:
-        # The log must not get a cluster's own message, which may quote workflow state.
-        raise ViewUnreachable("The task counters cannot be read.", internal=type(error).__name__) from None
+        TaskSubscription.objects.filter(cluster=row.cluster_id).update(check_at=Now() + RETRY_INTERVAL)
+        stored = conditions.from_json(row.cluster.conditions)
+        is_available = is_true(stored, ConditionType.AVAILABLE)
+        # A cluster that is down or lacks its history has an alert of its own.
+        if is_available and not conditions.message_of(stored, ConditionType.HISTORY_KEPT):
+            # The log must not get a cluster's own message, which may quote workflow state.
+            raise ViewUnreachable("The task counters cannot be read.", internal=type(error).__name__) from None
+    else:
+        _record(row, counter)
 
 
 def register_topic() -> None:

@@ -15,7 +15,7 @@ from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.holds import select_for_operators
 from billing.selectors.status import refuse_if_in_arrears
 from billing.selectors.tax_sources import list_advice
-from billing.services.invoicing import corrections, invoices, vat_checks
+from billing.services.invoicing import corrections, exchange_rates, invoices, vat_checks
 from billing.services.invoicing.invoices import finalize_invoices, run_invoices
 from billing.services.invoicing.settlement import find_unsettled
 from billing.services.usage import rollup
@@ -28,7 +28,7 @@ from tests.billing.rows import NOVEMBER, backdate, make_price_book
 from tests.factories import make_organization
 from tests.operator_site.conftest import operator, site
 from tests.operator_site.pages import initial_form_data, submit
-from tests.periodic_jobs import JOBS, try_job
+from tests.periodic_jobs import JOBS
 from tests.receiver import receiver
 
 __all__ = ["operator", "receiver", "site"]
@@ -63,7 +63,7 @@ def draft_for(details, organization=None):
 
 def holds_of(draft, now=FINAL_AT):
     """Do the clock process's work, and return why the draft is still one."""
-    try_job("exchange_rates")
+    exchange_rates.fetch_due()
     vat_checks.check_due(now=now)
     finalize_invoices(now=now)
     draft.refresh_from_db()

@@ -17,6 +17,7 @@ from billing.selectors.accounts import load_seller
 from billing.selectors.holds import find_rate
 from tenants import audit
 from tenants.actor import SYSTEM
+from tenants.outbound import OutboundFailed
 
 logger = logging.getLogger(__name__)
 
@@ -31,10 +32,15 @@ def list_due() -> list[tuple[str, str, Period]]:
 
 
 def fetch_due() -> None:
-    """Store the missing rates that the bank has. Calls its server, in no transaction. Raises `OutboundFailed`."""
+    """Store the missing rates that the bank has. Calls its server, in no transaction."""
     if not (url := settings.ECB_RATES_URL) or not (missing := _list_missing()):
         return
-    published = ecb.fetch_rates(url)
+    try:
+        published = ecb.fetch_rates(url)
+    except OutboundFailed as error:
+        # A draft can wait for hours. Its rate stays due, which raises the job's alert if the outage lasts.
+        logger.warning("fetching exchange rates failed: %s", error.message)
+        return
     for one, other, period in missing:
         if days := [day for day in period.days[-_LAST_DAYS:] if published.get(day, {}).keys() >= {one, other}]:
             _store(one, other, days[-1], published[days[-1]])

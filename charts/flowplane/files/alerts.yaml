@@ -204,7 +204,7 @@ groups:
         expr: >-
           count without (name) (max without (instance, pod, problem) (flowplane_periodic_job_problem) > 0) > 0
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           concern: periodic_jobs
           summary: Some of the clock process's jobs ({{ $value }}) are overdue, hung or failing, or leave due work undone.

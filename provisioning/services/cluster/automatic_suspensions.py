@@ -27,6 +27,8 @@ from provisioning.policy.suspensions import Suspension, choose_suspension
 from provisioning.selectors import suspensions as read
 from provisioning.services.cluster.clusters import resume_cluster, suspend_cluster
 from tenants.actor import Actor, PrincipalKind
+from tenants.db_errors import is_unavailable
+from tenants.models import Organization
 from tenants.periodic import isolating, skip_locked
 from tenants.roles import Permission
 
@@ -49,14 +51,27 @@ _ACTOR_LABELS = {
 
 def evaluate_due_budgets(*, now: datetime) -> None:
     """Evaluate a batch of budgets, and make the clusters due that they want suspended."""
-    if claimed := budget_evaluation.claim_due(now=now):
-        with transaction.atomic():
-            suspending = budget_evaluation.evaluate_budgets(organization_ids=claimed, now=now)
-            clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=suspending)
-            request_checks(clusters.order_by("pk").only("organization_id"), now=now)
-            # A budget may have been changed and armed again before anything saw it disarmed.
-            suspended = SuspensionState.objects.filter(organization_id__in=claimed, reason__in=_BUDGET_REASONS.values())
-            suspended.update(due_at=now)
+    claimed = budget_evaluation.claim_due(now=now)
+    if not claimed:
+        return
+    try:
+        _evaluate(claimed, now)
+    except Exception as error:
+        if is_unavailable(error):
+            raise
+        for organization_id in claimed:
+            with isolating(Organization(pk=organization_id)):
+                _evaluate([organization_id], now)
+
+
+@transaction.atomic
+def _evaluate(organization_ids: list[UUID], now: datetime) -> None:
+    suspending = budget_evaluation.evaluate_budgets(organization_ids=organization_ids, now=now)
+    clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=suspending)
+    request_checks(clusters.order_by("pk").only("organization_id"), now=now)
+    # A budget may have been changed and armed again before anything saw it disarmed.
+    states = SuspensionState.objects.filter(organization_id__in=organization_ids)
+    states.filter(reason__in=_BUDGET_REASONS.values()).update(due_at=now)
 
 
 def request_checks(clusters: Iterable[Cluster], *, now: datetime) -> None:

@@ -30,7 +30,7 @@ from flowplane_shared.webhooks import (
 )
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
-from tenants.periodic import claim
+from tenants.periodic import claim, isolating
 from tenants.services.webhooks.messages import encode_message, read_headers
 from tenants.services.webhooks.outbox import PROBE
 
@@ -70,7 +70,8 @@ def deliver_due() -> None:
             for _ in range(max(1, finished.qsize())):
                 attempt = finished.get(timeout=1)
                 running.remove(attempt)
-                _record(attempt)
+                with isolating(attempt.webhook):
+                    _record(attempt)
 
 
 def trim_logs() -> None:

@@ -151,6 +151,18 @@ def test_a_row_that_fails_once_an_hour_keeps_the_alert_on_between_its_attempts(c
     assert read_problem("scheduled_backups") is None
 
 
+def test_the_alert_ends_when_somebody_else_has_done_the_work(start_clock):
+    months = ["2026-11"]
+    clock = start_clock(CHECK, doing(JOBS["invoices"], Fault(KeyError()), query_due=lambda: months))
+    clock.pass_time(MINUTE)
+    assert read_problem("invoices") == "failing"
+
+    months.clear()
+    clock.pass_time(MINUTE)
+
+    assert read_problem("invoices") is None
+
+
 def test_a_success_in_another_process_ends_the_alert(start_clock):
     first = start_clock(CHECK, doing(JOBS["invoices"], Fault(KeyError())))
     first.pass_time(MINUTE)

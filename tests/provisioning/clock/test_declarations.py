@@ -5,16 +5,21 @@ import time
 from datetime import timedelta
 
 import pytest
+from django.db import ProgrammingError, connection, transaction
 from django.db.models.functions import Now
 
+from billing.models import Resource
 from embedded.setup import CHECKOUT
 from provisioning.clock.backlog import BacklogWatch
 from provisioning.clock.jobs import PERIODIC_JOBS
-from provisioning.clock.runs import Ending
-from provisioning.models import KeptFigures
+from provisioning.clock.reporting import Reporter
+from provisioning.clock.runs import Ending, Run
+from provisioning.models import Backup, Cluster, KeptFigures
 from tenants.periodic import claim
 from tests.periodic_jobs import JOBS, try_job
-from tests.provisioning.conftest import make_clusters
+from tests.provisioning.conftest import cluster_request, make_clusters
+from tests.provisioning.helpers import create_healthy
+from tests.provisioning.rows import make_backup
 
 APPS = ("tenants", "billing", "provisioning", "console", "config")
 
@@ -45,6 +50,42 @@ def test_each_job_runs_and_can_list_its_due_work(acorn, region):
         if job.query_due:
             watch = BacklogWatch()
             assert watch.measure_wait(job.query_due(), time.monotonic()) is None
+
+
+class FailingStatement:
+    """Lets the statement with this number fail, as a missing right or a bad row would."""
+
+    def __init__(self, number):
+        self.left = number
+        self.failed_sql = ""
+
+    def __call__(self, execute, sql, *arguments):
+        if "SAVEPOINT" not in sql:
+            self.left -= 1
+            if self.left == -1:
+                self.failed_sql = sql
+                raise ProgrammingError("permission denied")
+        return execute(sql, *arguments)
+
+
+@pytest.mark.usefixtures("fake_local_region")
+def test_no_job_hides_the_failure_of_any_of_its_statements(alice, region):
+    make_backup(create_healthy(alice, cluster_request()))
+    Cluster.objects.update(cleanup_due_at=Now(), backup_due_at=Now(), backup_every_hours=24)
+    Backup.objects.update(check_due_at=Now())
+    Resource.objects.update(measure_due_at=Now())
+    for job in PERIODIC_JOBS:
+        # The survey has one statement for each tile, and no error boundary.
+        for number in range(3 if job.name == "survey" else 100):
+            fault = FailingStatement(number)
+            reporter = Reporter([job], time.monotonic)
+            with transaction.atomic():
+                with connection.execute_wrapper(fault):
+                    Run(job, BacklogWatch(), reporter, time.monotonic).execute()
+                transaction.set_rollback(True)
+            if not fault.failed_sql:
+                break
+            assert reporter._failed[job.name], f"{job.name} has hidden the failure of: {fault.failed_sql}"
 
 
 @pytest.mark.django_db

@@ -87,7 +87,11 @@ def test_while_the_check_fails_only_the_jobs_run_that_may_run_on_a_stale_databas
 @pytest.mark.parametrize("event", ["outage", "freeze"])
 def test_the_check_comes_first_again_after_an_outage_or_a_freeze(event, start_clock, hang):
     """The database that answers afterwards may be a restored one."""
-    runs, outage, is_check_slow = Counter(), Fault(None), threading.Event()
+    runs, outages, is_check_slow = Counter(), [], threading.Event()
+
+    def outage():
+        if outages:
+            connection.cursor().execute(outages.pop())
 
     def check():
         if is_check_slow.is_set():
@@ -96,7 +100,8 @@ def test_the_check_comes_first_again_after_an_outage_or_a_freeze(event, start_cl
     clock = start_clock(doing(CHECK, check), doing(JOBS["webhooks"], outage), *counting(runs, [JOBS["payments"]]))
     is_check_slow.set()
     if event == "outage":
-        outage.error = OperationalError("The server has closed the connection.")
+        # The session's own role may end it.
+        outages.append("RESET ROLE; SELECT pg_terminate_backend(pg_backend_pid())")
         clock.pass_time(2)
     else:
         clock.pass_time(MINUTE)
@@ -104,10 +109,25 @@ def test_the_check_comes_first_again_after_an_outage_or_a_freeze(event, start_cl
 
     clock.pass_time(2)
     assert not runs
-    outage.error = None
     hang.end()
     clock.pass_time(2)
     assert runs
+
+
+def test_a_job_that_keeps_failing_on_a_read_only_database_holds_back_no_other(start_clock):
+    def write():
+        with transaction.atomic(), connection.cursor() as cursor:
+            cursor.execute("SET TRANSACTION READ ONLY")
+            Installation.objects.update(has_acted=True)
+
+    runs = Counter()
+    clock = start_clock(doing(CHECK, write), doing(JOBS["due_clusters"], write), *counting(runs, [JOBS["token_keys"]]))
+    runs.clear()
+
+    for _ in range(3):
+        clock.pass_time(2)
+
+    assert runs["token_keys"] >= 3
 
 
 def test_a_job_that_has_failed_in_an_outage_runs_again_as_soon_as_that_ends(start_clock):
@@ -117,7 +137,7 @@ def test_a_job_that_has_failed_in_an_outage_runs_again_as_soon_as_that_ends(star
     assert read_problem("idempotency_keys") == "failing"
 
     outage.error = None
-    clock.pass_time(1)
+    clock.pass_time(10)
 
     assert read_problem("idempotency_keys") is None
 

@@ -6,7 +6,8 @@ import pytest
 from django.db.models.functions import Now
 
 from billing.enums import Meter
-from billing.services import budgets
+from billing.models import Budget
+from billing.services import budget_evaluation, budgets
 from common.errors import Conflict, NotPermitted
 from provisioning import selectors, services
 from provisioning.domain.data_loss import DataLoss
@@ -155,6 +156,23 @@ def test_a_confirmation_for_a_test_cluster_does_not_cover_what_it_becomes(alice,
     make_schedule(alice, cluster, now=EVENING, is_confirmed=True)
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="renamed", **change)
     assert not runs_at(cluster, EVENING)
+
+
+def test_a_budget_that_fails_keeps_no_other_from_being_evaluated(alice, charlie, monkeypatch):
+    for person in (alice, charlie):
+        make_budget(person, "1 forecast tell", amount=1, now=database_now())
+    forecast_months = budget_evaluation.forecast_months
+
+    def fail_for_one(budgets, now):
+        assert alice.organization.pk not in budgets
+        return forecast_months(budgets, now)
+
+    monkeypatch.setattr(budget_evaluation, "forecast_months", fail_for_one)
+    Budget.objects.update(due_at=Now(), evaluated_at=None)
+
+    run_jobs("budgets")
+
+    assert [it.organization for it in Budget.objects.exclude(evaluated_at=None)] == [charlie.organization]
 
 
 def test_a_stale_database_suspends_nothing(alice, cluster):
