@@ -193,6 +193,10 @@ class StoreUnavailable(Temporary):
     """A request to a backup store failed. The message is for operators."""
 
 
+class StoreRefused(StoreUnavailable):
+    """The store has answered, so the error may concern only one cluster's objects."""
+
+
 class RepairLimitReached(Temporary):
     """The region accepts the repairs of a cluster's drift, but the drift remains or keeps coming back."""
 

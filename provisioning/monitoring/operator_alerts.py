@@ -61,7 +61,7 @@ from provisioning.monitoring import capacity, installation, kept, keys, stores
 from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
-from provisioning.services import region_settings
+from provisioning.services.cluster import region_settings
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 from tenants.services import sign_in_outages

@@ -34,6 +34,7 @@ from provisioning.services.fleet_pass import FleetPass
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
+from tenants.periodic import isolating
 
 logger = logging.getLogger(__name__)
 
@@ -63,10 +64,12 @@ def query_requested() -> QuerySet[ClusterReading]:
 def read_requested() -> None:
     """Read the clusters for which an operator waits."""
     for row in Cluster.objects.filter(reading__requested_at__isnull=False).select_related("region", "size"):
-        logs = [_read_log(row, node_id) for node_id in range(row.size.nodes)]
-        # The page shows the age of the figures.
-        with suppress(Temporary, Permanent):
-            _read_figures(row)
+        logs = [["The log could not be read. See the clock process’s log."]] * row.size.nodes
+        with isolating(row):
+            logs = [_read_log(row, node_id) for node_id in range(row.size.nodes)]
+            # The page shows the age of the figures.
+            with suppress(Temporary, Permanent):
+                _read_figures(row)
         ClusterReading.objects.filter(cluster=row).update(logs=logs, logs_read_at=Now(), requested_at=None)
 
 

@@ -149,7 +149,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
     action: Action | None = None
     try:
         backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
-        observed = observing.observe(inputs, backend)
+        observed = sleeping.defer_untried_settings(inputs.row, backend, observing.observe(inputs, backend))
         engine_access.sync_nodes(inputs.row, backend, observed)
         expanding.sync_nodes(inputs.desired, backend, observed)
         metering.read_if_due(inputs, backend, observed)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from provisioning.errors import RegionUnreachable, StoreUnavailable
+from provisioning.errors import RegionUnreachable, StoreRefused, StoreUnavailable
 from provisioning.models import Cluster
 from tenants.periodic import isolating
 from tenants.periodic.progress import Outcome
@@ -14,7 +14,7 @@ from tenants.periodic.progress import Outcome
 
 def is_regions_failure(error: Exception | None) -> bool:
     """Return whether the region itself or its store has failed. Any other error concerns only one cluster."""
-    return isinstance(error, RegionUnreachable | StoreUnavailable)
+    return isinstance(error, RegionUnreachable | StoreUnavailable) and not isinstance(error, StoreRefused)
 
 
 @dataclass(slots=True)

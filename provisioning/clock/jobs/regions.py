@@ -7,7 +7,7 @@ from datetime import timedelta
 
 from provisioning.clock.declaration import PeriodicJob
 from provisioning.reconciler import engine_access, periodic
-from provisioning.services import region_settings
+from provisioning.services.cluster import region_settings
 from provisioning.services.moves import remains
 from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks

@@ -5,33 +5,23 @@ from __future__ import annotations
 from datetime import timedelta
 
 from django.db import transaction
-from django.db.models import Exists, F, OuterRef, Q, QuerySet
+from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
-from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.enums import ConditionStatus, ConditionType, OperationState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
-from provisioning.services import region_settings, store_folders
-from provisioning.services.cluster import clusters
+from provisioning.services import store_folders
+from provisioning.services.cluster import clusters, region_settings, restart_trial
+from provisioning.services.cluster.restart_trial import HAS_STALLED, IS_AUTOMATIC, IS_OPEN, NEW_SETTINGS
 from tenants.actor import Actor, PrincipalKind
 from tenants.periodic import isolating
 from tenants.roles import Permission
 
 PARALLEL_RESTARTS = 5
 RESTART_INTERVAL = timedelta(minutes=30)
-# Operations and the audit trail name one of these as the actor, and so say why.
-NEW_STORE = "Flowplane (new backup store)"
-NEW_SETTINGS = "Flowplane (new region settings)"
-_IS_AUTOMATIC = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
-_IS_OPEN = Q(state__in=OPEN_STATES)
-# A failed restart keeps its slot until the cluster is up to date, or is restarted or changed again.
-_HAS_STALLED = Q(
-    state=OperationState.FAILED,
-    spec_generation=F("cluster__spec_generation"),
-    cluster__conditions__contains=[{"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.FALSE}],
-)
 # Workers with different settings must not restart a cluster back and forth.
-_BLOCKS_RESTART = _IS_OPEN | Q(_IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
+_BLOCKS_RESTART = IS_OPEN | Q(IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
 # A finding that could not be renewed may be from before the last restart.
 _HAS_OLD_KEYS = Q(needed_keys__needs_restart=True, needed_keys__checked_at__gt=Now() - RESTART_INTERVAL / 2)
 _IS_HEALTHY = [
@@ -41,6 +31,7 @@ _IS_HEALTHY = [
 _HAS_ALL_NODES = Q(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]) & ~Q(
     conditions__contains=[{"type": ConditionType.NODES_HEALTHY}]
 )
+_HAS_FAILED_RESTART = Exists(Operation.objects.filter(IS_AUTOMATIC, HAS_STALLED, cluster=OuterRef("pk")))
 
 
 def query_outdated() -> QuerySet[Cluster]:
@@ -48,7 +39,7 @@ def query_outdated() -> QuerySet[Cluster]:
     own = Operation.objects.filter(cluster=OuterRef("pk"))
     needs_first_restart = (region_settings.HAS_OLD_SETTINGS | _HAS_OLD_KEYS) & Q(conditions__contains=_IS_HEALTHY)
     # Once all nodes serve again, the value or whatever else made the restart fail may have been corrected.
-    needs_another = Exists(own.filter(_IS_AUTOMATIC, _HAS_STALLED)) & _HAS_ALL_NODES
+    needs_another = _HAS_FAILED_RESTART & _HAS_ALL_NODES
     outdated = Cluster.objects.named().filter(
         ~Exists(own.filter(_BLOCKS_RESTART)),
         needs_first_restart | needs_another,
@@ -67,7 +58,8 @@ def restart_outdated() -> None:
     # A worker may have found the new settings before their own job has.
     region_settings.follow_changes()
     busy_regions: set[str] = set()
-    for row in query_outdated().order_by("created_at"):
+    # A failed restart holds back its region's other clusters, so its repetition comes first.
+    for row in query_outdated().order_by(_HAS_FAILED_RESTART.desc(), "created_at"):
         if row.region_id in busy_regions or not has_free_slot(row):
             busy_regions.add(row.region_id)
             continue
@@ -78,18 +70,15 @@ def restart_outdated() -> None:
 def has_free_slot(row: Cluster) -> bool:
     """Return whether the cluster's region may have another automatic restart now.
 
-    After its settings have changed, one cluster restarts alone. A setting with which no node starts keeps that restart
-    from succeeding, and so reaches no further cluster.
+    A setting with which no node starts keeps the first restart from succeeding, and so reaches no further cluster.
     """
-    in_region = Operation.objects.filter(_IS_AUTOMATIC, cluster__region=row.region_id)
+    changed_at = region_settings.load_change_times().get(row.region_id)
+    slots = PARALLEL_RESTARTS
+    if changed_at and not restart_trial.has_succeeded(row.region_id, changed_at):
+        slots = 1
+    unfinished = restart_trial.query_unfinished(row.region_id, changed_at)
     # The cluster's own failed restart ends with its next one.
-    in_region = in_region.exclude(cluster=row, state=OperationState.FAILED)
-    if changed_at := region_settings.load_change_times().get(row.region_id):
-        # A restart that has failed with earlier settings says nothing about these.
-        in_region = in_region.filter(_IS_OPEN | Q(created_at__gte=changed_at))
-        if not in_region.filter(state=OperationState.SUCCEEDED).exists():
-            return not in_region.filter(_IS_OPEN | _HAS_STALLED).exists()
-    return in_region.filter(_IS_OPEN | _HAS_STALLED).count() < PARALLEL_RESTARTS
+    return unfinished.exclude(cluster=row, state=OperationState.FAILED).count() < slots
 
 
 @transaction.atomic

@@ -8,8 +8,7 @@ from django.db.models.functions import Now
 from common.errors import Permanent
 from provisioning import services
 from provisioning.models import Cluster, Operation
-from provisioning.services import region_settings
-from provisioning.services.cluster import automatic_restarts
+from provisioning.services.cluster import automatic_restarts, region_settings
 from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reloaded
@@ -117,3 +116,35 @@ def test_clusters_count_as_outdated_and_become_due_as_soon_as_the_settings_chang
 
     assert list(region_settings.select_outdated(Cluster.objects.all())) == [row]
     assert Cluster.objects.filter(due_at__lt=Now() + timedelta(seconds=1)).exists()
+
+
+def test_a_failed_first_restart_is_repeated_although_an_older_cluster_waits(create_outdated, region, monkeypatch):
+    run_jobs("region_settings")
+    older, first = create_outdated("resilient", "resilient")
+    run_jobs("region_settings")
+    monkeypatch.setattr(automatic_restarts, "_BLOCKS_RESTART", automatic_restarts.IS_OPEN)
+    region.faults["start"] = [Permanent("The quota is too small.")] * 3
+    automatic_restarts.request_restart(first, automatic_restarts.NEW_SETTINGS)
+    reconcile_now(first, 3)
+    region.faults.clear()
+    reconcile_now(first, 8)
+
+    run_jobs("automatic_restarts")
+
+    assert first.operations.filter(kind="restart").count() == 2
+    assert not older.operations.filter(kind="restart").exists()
+
+
+def test_settings_are_on_trial_until_the_first_restart_has_succeeded(create_outdated, region, monkeypatch):
+    monkeypatch.setattr(region_settings, "RESTART_TIME", timedelta())
+    run_jobs("region_settings")
+    assert not region_settings.are_on_trial("pretend", "")
+    (first,) = create_outdated("resilient")
+    assert region_settings.are_on_trial("pretend", "new"), "a worker may see them before the clock process does"
+    run_jobs("automatic_restarts", "region_settings", "region_settings")
+    assert region_settings.are_on_trial("pretend", "new")
+
+    reconcile_now(first, 8)
+    run_jobs("region_settings")
+
+    assert not region_settings.are_on_trial("pretend", "new")

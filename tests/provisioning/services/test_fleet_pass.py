@@ -5,7 +5,7 @@ from django.db.models.functions import Now
 
 from billing.models import Resource
 from common.errors import Permanent, Temporary
-from provisioning.errors import RegionUnreachable, StoreUnavailable
+from provisioning.errors import RegionUnreachable, StoreRefused, StoreUnavailable
 from provisioning.models import Backup, Cluster, ClusterKeys, ClusterReading
 from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -23,6 +23,7 @@ PASSES = {
 VISITS_BY_ERROR = [
     (Permanent("The region rejected the request."), 3),
     (Temporary("The cluster's namespace is being deleted."), 3),
+    (StoreRefused("The backup store denied access."), 3),
     (KeyError("a bug"), 3),
     (RegionUnreachable("The region is not responding."), 1),
     (StoreUnavailable("The store is not responding."), 1),

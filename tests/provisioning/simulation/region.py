@@ -103,6 +103,7 @@ class SimulatedRegion(FakeRegion):
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,
             drift=self.drift,
+            has_outdated_settings=bool(self.drift and self.settings_digest),
             repairs_asleep=self.repairs_asleep,
             can_sleep=self.has_waker,
             wakes_slowly=self.wakes_slowly,

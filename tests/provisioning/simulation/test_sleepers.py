@@ -17,6 +17,7 @@ from provisioning.selectors.moves import find_recovery_source
 from provisioning.services.moves.requests import move_cluster
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
 from tests.provisioning.simulation.requests import REQUESTS
@@ -351,6 +352,22 @@ def test_drift_wakes_a_sleeper_only_if_its_repair_needs_the_node(world, judge, r
 
     assert world.region.drift == ""
     assert (world.region.wakes == 0) is repairs_asleep
+
+
+def test_a_sleeper_gets_no_settings_that_are_still_on_trial(world, judge):
+    run_jobs("region_settings")
+    world.region.settings_digest = "new"
+    world.region.drift = "StatefulSet engine differs"
+    Cluster.objects.update(due_at=database_now())
+    run_jobs("region_settings")
+
+    world.run(180)
+    assert world.region.drift
+    assert "RegionSettingsChanged" in str(world.row.conditions)
+
+    run_jobs("region_settings")
+    world.run(10)
+    assert (world.region.drift, world.region.wakes) == ("", 0)
 
 
 def test_a_repair_that_the_region_refuses_wakes_no_sleeper(world, judge):

@@ -32,7 +32,7 @@ from provisioning.backends.engine.stores.generations import Generations
 from provisioning.backends.engine.stores.store_connections import StoreConnections
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
-from provisioning.errors import StoreUnavailable
+from provisioning.errors import StoreRefused, StoreUnavailable
 
 # minio is slow to load and most processes never need it, so it is imported lazily.
 # ruff: noqa: PLC0415
@@ -453,7 +453,9 @@ def translate_store_errors() -> Iterator[None]:
     try:
         yield
     except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError, ParseError) as error:
-        raise StoreUnavailable(_explain(error), internal=repr(error)[:500]) from error
+        is_down = isinstance(error, HTTPError | OSError) or _status_of(error).startswith(("5", "408", "429"))
+        error_class = StoreUnavailable if is_down else StoreRefused
+        raise error_class(_explain(error), internal=repr(error)[:500]) from error
 
 
 def _checksum_of(content: bytes) -> DictType:
