@@ -58,10 +58,11 @@ _REMEDIES = {
     Debt.UNCOVERED_USE: "Adding the card or getting the approval that its plan requires",
     Debt.OTHER_ORGANIZATION: "Paying that invoice",
 }
+# A budget or a lack of use may have stopped a cluster, so none of these says that the clusters run.
 _EFFECTS = {
-    AccountState.GOOD_STANDING: "is not restricted, and its clusters keep running.",
-    AccountState.OVERDUE: "is not restricted yet, and its clusters keep running.",
-    AccountState.RESTRICTED: "cannot {barred}, but its clusters keep running.",
+    AccountState.GOOD_STANDING: "is not restricted.",
+    AccountState.OVERDUE: "is not restricted yet, and no cluster is stopped for that.",
+    AccountState.RESTRICTED: "cannot {barred}, but no cluster is stopped for that.",
     AccountState.SUSPENDED: "is suspended, so its clusters and credentials do not work.",
     AccountState.CLUSTERS_DELETED: "is suspended, and its clusters were deleted. Their backups are kept.",
     AccountState.SUSPENDED_BY_OPERATOR: (
@@ -105,6 +106,7 @@ class AccountStatus:
     Attributes:
         steps: the next step of its debt and that of a requested closure, the earlier one first.
         bars_all_costs: the service rules are on, so a restriction refuses whatever raises its costs.
+        has_indebted_owner: beside its own `debt`, that of its owner's other organization restricts it.
         operator_reason: why an operator has suspended it.
     """
 
@@ -112,6 +114,7 @@ class AccountStatus:
     debt: Debt | None = None
     steps: tuple[Step, ...] = ()
     bars_all_costs: bool = False
+    has_indebted_owner: bool = False
     operator_reason: str = ""
     support_email: str = ""
 
@@ -149,7 +152,11 @@ class AccountStatus:
         """Return the whole status, with these texts for the dates of the steps that have one."""
         barred = "create clusters or raise its costs" if self.bars_all_costs else "create clusters"
         effect = _EFFECTS[self.state].format(barred=barred)
-        sentences = [_DEBTS[self.debt] if self.debt else "", f"This organization {effect}"]
+        sentences = [
+            _DEBTS[self.debt] if self.debt else "",
+            _DEBTS[Debt.OTHER_ORGANIZATION] if self.has_indebted_owner else "",
+            f"This organization {effect}",
+        ]
         unused_dates = iter(dates)
         for step, start in zip(self.steps, ("The next step is", "Also planned is"), strict=False):
             when = f"not before {next(unused_dates)}" if step.at else "on a date that a mail will name"
@@ -169,6 +176,10 @@ class AccountStatus:
             return f"{remedy} prevents that."
         if self.state in (AccountState.SUSPENDED_BY_OPERATOR, AccountState.CLOSING):
             return f"{remedy} ends only what follows from the debt."
+        if self.state is AccountState.CLUSTERS_DELETED:
+            return f"{remedy} lifts the suspension within a minute. New clusters can then be created from the backups."
+        if self.has_indebted_owner:
+            return f"{remedy} ends only what follows from this organization’s own debt."
         return f"{remedy} lifts that within a minute."
 
 

@@ -28,6 +28,7 @@ class DebtStatus:
     state: AccountState
     debt: Debt | None
     step: Step | None = None
+    has_indebted_owner: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +83,7 @@ def load_status(organization_id: UUID) -> AccountStatus:
         debt=debt.debt if debt else None,
         steps=tuple(sorted(steps, key=lambda step: (step.at is None, step.at))),
         bars_all_costs=rules is not None,
+        has_indebted_owner=debt is not None and debt.has_indebted_owner,
         operator_reason=operator_reason,
         support_email=rules.support_email if rules else "",
     )

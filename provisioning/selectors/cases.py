@@ -116,7 +116,9 @@ def describe_debt(organization_id: UUID, rules: ServiceRules | None, invoices: D
     if invoices and invoices.state is AccountState.RESTRICTED:
         return invoices
     if rules and is_barred_by_owner(organization_id):
-        # The deadline of an invoice of its own would add nothing to this restriction.
+        if invoices:
+            # Its own invoice keeps its deadline, from which the further steps count.
+            return DebtStatus(AccountState.RESTRICTED, invoices.debt, invoices.step, has_indebted_owner=True)
         return DebtStatus(AccountState.RESTRICTED, Debt.OTHER_ORGANIZATION)
     return invoices
 

@@ -23,7 +23,8 @@ def check_claims(mail, organization_id):
     text = f"{mail.subject}\n{mail.body}"
     claims_stop = re.search(r"This organization is (suspended|being closed|closed)", text)
     if is_stopped:
-        assert not re.search(r"keep (running|working)|unless it pays|no longer suspended", text), text
+        denies_stop = r"keep (running|working)|no cluster is stopped|unless it pays|no longer suspended"
+        assert not re.search(denies_stop, text), text
         assert claims_stop or not ABOUT_DEBT.search(mail.subject), text
     else:
         assert not claims_stop, text

@@ -16,6 +16,7 @@ from billing.models import Payer, Payment
 from billing.pricing.declines import TEST_MODE
 from billing.providers import load_provider
 from billing.providers.base import CardPayment, PaymentProvider, ProviderAccount
+from billing.selectors.service import find_support
 from billing.services.collecting.payments import describe_payment, save_payment
 from billing.services.invoicing.numbers import lock_invoices
 from common.errors import Conflict
@@ -42,7 +43,7 @@ def ensure_payer(*, actor: Actor, provider: PaymentProvider) -> Payer:
         payer, name = payers.first(), Organization.objects.get(pk=actor.organization).name
     account, known_id = provider.identify(), payer.customer_id if payer else ""
     if payer and has_left_live_mode(payer, account):
-        raise Conflict("This installation has a test key for Stripe, so it takes no cards now. Tell an operator.")
+        raise Conflict(f"This installation has a test key for Stripe, so it takes no cards now. Tell {find_support()}.")
     customer_id = provider.find_customer(actor.organization, known_id) or provider.create_customer(
         actor.organization, name, known_id
     )
