@@ -90,5 +90,17 @@ def test_a_job_without_any_worker_is_named_apart_and_hides_no_other_wait():
     assert waits.measure(scenario.engine.state, 600, (), []).served == (0, "")
 
 
+def test_a_job_that_ends_without_a_worker_is_no_sign_of_one():
+    scenario = Scenario(process(start(), service_task("forgotten")), checks_each_command=False)
+    waits = JobWaits()
+    oldest = scenario.start()
+    scenario.start()
+    waits.measure(scenario.engine.state, 5, (), [])
+
+    scenario.engine.cancel_instance(oldest)
+
+    assert waits.measure(scenario.engine.state, 100, (), []) == ((0, ""), (100, "forgotten"))
+
+
 def test_a_cluster_with_silent_nodes_is_not_declared_healthy():
     assert "whether those nodes are down" in explain_load(LoadPeriod(), lacks_nodes=True)

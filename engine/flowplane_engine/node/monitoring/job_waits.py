@@ -33,15 +33,13 @@ class JobWaits(msgspec.Struct):
     Attributes:
         marks: the last key that had been issued at each time.
         queued_since: from when on each job type has needed a worker without a break.
-        asked_at: when a worker has last asked for each job type, if that was lately.
-        first_keys: the job at the head of each queue. If it changes, a worker exists, wherever that is connected.
+        asked_at: when a worker has last asked any node for each job type, if that was lately.
     """
 
     now: float = 0
     marks: list[tuple[int, float]] = []
     queued_since: dict[str, float] = {}
     asked_at: dict[str, float] = {}
-    first_keys: dict[str, int] = {}
 
     def measure(self, state: State, seconds: float, at_limit: Collection[str], asked: Collection[str]) -> LongestWaits:
         """Return the longest waits, some seconds after the last call. Workers have `asked` for these types since."""
@@ -54,14 +52,11 @@ class JobWaits(msgspec.Struct):
         # People do user tasks, and a limit that is used up makes jobs wait on purpose.
         types = state.ready_jobs.keys() - {NATIVE_USER_TASK_TYPE, USER_TASK_TYPE, *at_limit}
         self.queued_since = {job_type: self.queued_since.get(job_type, self.now) for job_type in types}
-        first_keys = {job_type: next(iter(state.ready_jobs[job_type]), 0) for job_type in types}
-        moved = [job_type for job_type, key in self.first_keys.items() if first_keys.get(job_type, key) != key]
-        self.first_keys = first_keys
         lately = {job_type: at for job_type, at in self.asked_at.items() if self.now - at < NO_WORKER_SECONDS}
         # Clients choose their job types freely, so those without a waiting job make room.
         if len(lately) > _MAX_ASKED_TYPES:
             lately = {job_type: at for job_type, at in lately.items() if job_type in types}
-        self.asked_at = lately | dict.fromkeys((*asked, *moved), self.now)
+        self.asked_at = lately | dict.fromkeys(asked, self.now)
         waits = [(self.now - self._find_start(state, job_type), job_type) for job_type in types]
         return LongestWaits(
             served=max((it for it in waits if it[1] in self.asked_at), default=(0.0, "")),
