@@ -25,8 +25,8 @@ _T = TypeVar("_T")
 FIELD = "preview_id"
 # Stands for the id of a preview from an engine release that gives it none.
 UNIDENTIFIED = "unidentified"
-# A preview shows none of these, and they would make the preview of a half-typed name another one.
-_UNSHOWN_CHANGES = ("name", "tags")
+# A preview shows none of these. A half-typed name would make it another one, and a backup's number is the time.
+_UNSHOWN_CHANGES = ("name", "tags", "backup")
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+")
 
 

@@ -1,4 +1,4 @@
-"""The one way in which searches and orders compare what people have typed."""
+"""How the searches and orders of a cluster's history compare what people have typed."""
 
 from __future__ import annotations
 

@@ -54,6 +54,7 @@ _TOO_LARGE = (
     HTTPStatus.REQUEST_URI_TOO_LONG,
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
 )
+_WAKING = "This cluster is waking up."
 _UNREACHABLE = (
     "Flowplane cannot reach this cluster’s history. Try again soon. If the cluster is healthy and this goes on, an "
     "operator has to check the connection from Flowplane to the cluster’s address."
@@ -210,12 +211,19 @@ def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse)
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:
-    # Its node answers Flowplane before it answers clients, and `asleep_since` lasts until it has served one.
-    is_waking = cluster.row.is_asleep or (cluster.row.asleep_since is not None and cluster.is_available)
-    waking = "This cluster is waking up." if is_waking else ""
-    if cause := declaration_of(cluster.situation.operation).pause_notice or waking:
-        return Restarting(f"{cause} Its workflows show again when its engine is ready.", internal=internal)
-    return None
+    row = cluster.row
+    cause = declaration_of(cluster.situation.operation).pause_notice
+    doubt = ""
+    if not cause and row.is_asleep:
+        cause = _WAKING
+    elif not cause and row.asleep_since is not None and cluster.is_available:
+        # Its node answers Flowplane before it answers clients, and `asleep_since` lasts until it has served one. So
+        # this is also how a cluster looks whose clients can never connect.
+        cause = _WAKING
+        doubt = " If that takes more than five minutes, an operator has to check the connection to the cluster."
+    if not cause:
+        return None
+    return Restarting(f"{cause} Its workflows show again when its engine is ready.{doubt}", internal=internal)
 
 
 def _explain_silence(cluster: ClusterDetail) -> str:

@@ -5,6 +5,7 @@ So a new form fails here until it uses `console.previews`.
 """
 
 import re
+import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -107,6 +108,9 @@ def test_each_form_shows_the_warnings_of_its_twin_and_applies_only_what_it_has_s
 
             assert [it for it in list_warnings(dry_run.json()) if escape(it) not in shown] == []
             assert not events_except(known), "it was applied unseen"
+            if "backup" in (dry_run.json().get("changes") or {}):
+                # A backup's number is the time in seconds, and people take longer than that to confirm.
+                time.sleep(1)
             session.post(address, form | {"preview_id": read_preview_id(shown)})
             assert events_except(known), "the shown preview was not applied"
             checked.add(name)

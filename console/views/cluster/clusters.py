@@ -220,7 +220,7 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
         if call_service(form, as_shown(request, partial(delete, expected_generation=form.cleaned_data["generation"]))):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    context = {"cluster": detail, "form": form, **show_change(delete)}
+    context = {"cluster": detail, "form": form, "purge": purge, **show_change(delete)}
     preview = context["preview"]
     if preview and not preview.changes:
         context |= {"preview": None, "refusal": "This cluster is being deleted."}

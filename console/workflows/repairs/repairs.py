@@ -14,7 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.context import reader_zone
-from console.previews import ShownPreview
+from console.previews import PreviewNotShown, ShownPreview
 from console.views.common import status_of
 from console.workflows.instances.business_keys import find_other_spelling, list_names
 from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
@@ -94,6 +94,11 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     if review and instance and not form.is_bound:
         review.fill_in_value()
     timer_warnings = _list_timer_warnings(page, form, selection)
+    # A timer may have become overdue since the page was shown. The engine's own id of a preview has no warnings.
+    timer_warnings_id = ShownPreview.of([], timer_warnings).id
+    if is_valid and timer_warnings and page.request.POST.get("timer_warnings_id") != timer_warnings_id:
+        form.add_error(None, PreviewNotShown().message)
+        is_valid = False
     timer_review = None
     if isinstance(form, MoveTimerForm):
         # The page of one instance shows its due times from the start, so only a further warning needs an answer.
@@ -126,6 +131,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
         "review": review,
+        "timer_warnings_id": timer_warnings_id,
         "timer_review": None if instance else timer_review,
         "shown": ShownPreview.of_cluster(preview | {"warnings": list(dict.fromkeys(warnings))}),
         "retry_now_url": _link_retry_now(page, wanted) if action == "retry" and not (count or instance) else "",

@@ -292,3 +292,13 @@ def test_the_operation_list_is_paginated(browser: Browser, alice: Person, orders
 
 def test_an_invalid_cursor_is_rejected(browser: Browser, alice: Person) -> None:
     assert browser(alice).get(page("operations"), {"cursor": "nonsense"}).status_code == 400
+
+
+def test_the_confirmation_of_a_purge_does_not_say_that_backups_are_kept(browser, alice, orders):
+    session, url = browser(alice), page("cluster_delete", orders.row.pk)
+    assert "are kept until you delete them" in session.get(url).text
+
+    shown = session.post(url, {"generation": orders.row.spec_generation, "purge": "on"}).text
+
+    assert "At once, the engine" in shown
+    assert "are kept until you delete them" not in shown

@@ -42,6 +42,7 @@ def take(engine, job_type):
 
 def read_fields(response):
     fields = {it.name: it.value() for it in response.context["form"] if it.value()}
+    fields["timer_warnings_id"] = response.context["timer_warnings_id"]
     return fields | {"preview_id": read_preview_id(response.text)}
 
 
@@ -176,6 +177,7 @@ def test_a_resumption_counts_the_overdue_timers_and_can_shift_them(view, view_en
     confirm(client, f"{view}/repairs/new/suspend?instance={caller}")
     url = f"{view}/repairs/new/resume?instance={called}"
     assert "would fire" not in text_of(client, url)
+    opened_earlier = read_fields(client.get(url))
     confirm(
         client,
         f"{view}/repairs/new/move_timer?instance={caller}",
@@ -184,6 +186,7 @@ def test_a_resumption_counts_the_overdue_timers_and_can_shift_them(view, view_en
         earlier="4 days",
     )
     wait_for(lambda: "would fire 1 overdue timer" in text_of(client, url) or None, seconds=60, what="The warning")
+    assert "you had not seen this preview" in client.post(url, opened_earlier).text
     before = read_due_times(api(bob), view, caller, called)
     confirm(client, f"{view}/repairs/new/move_timer?instance={caller}", timer="limit", later="1 day")
 
