@@ -37,6 +37,20 @@ def test_the_version_the_status_and_a_metric_name_the_build(tmp_path):
         assert b'flowplane_engine_build_info{build="compiled"' in node.request("/metrics")[1]
 
 
+def test_a_memory_limit_leaves_both_builds_the_same_room(tmp_path, interpreted):
+    programs = {
+        "compiled": make_program("flowplane_engine"),
+        "interpreted": make_program("flowplane_engine", interpreted),
+    }
+    megabytes = {}
+
+    for build, program in programs.items():
+        with NodeProcess(tmp_path / build, "--memory-limit", "128", program=program) as node:
+            megabytes[node.status()["build"]] = node.status()["memory_bytes"] / 2**20
+
+    assert megabytes["compiled"] == pytest.approx(megabytes["interpreted"], abs=3)
+
+
 def test_both_builds_write_the_same_logs_and_snapshots_for_generated_models(interpreted):
     commands = [[sys.executable, *make_program("tests.compiled.logs", prelude)] for prelude in ("", interpreted)]
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.limits.budgets import LARGE_BYTES
 from flowplane_engine.core.limits.memory_limits import LOW_MEMORY_SHARE
 from flowplane_engine.node.partitions.background import BackgroundWork
+from flowplane_engine.support.build import measure_compiled_code
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -105,14 +106,19 @@ class Capacity:
         self._next_check_at = 0.0
         self._rejected_for: Shortage | None = None
         self._reported_until = 0.0
+        self._code_bytes = measure_compiled_code()
         # Open from the start: a node may run out of file descriptors under a flood of connections.
         self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
         weakref.finalize(self, os.close, self._statistics)
 
     @property
     def memory_bytes(self) -> int:
-        """The resident memory of this process."""
-        return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE
+        """The resident memory of this process, so far as it counts against the limit.
+
+        Compiled code does not count, so that a limit leaves both builds the same room. The view and each fork share
+        those pages, and the system can drop them at any time.
+        """
+        return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE - self._code_bytes
 
     @property
     def full_bytes(self) -> int | None:
