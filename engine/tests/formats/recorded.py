@@ -102,8 +102,11 @@ def archive_of(version):
 
 def check_out(commit, folder):
     """Return the program that runs the engine of a commit."""
+    # The compiled copy of the engine lies in another folder of the checkout.
+    checkout = subprocess.check_output(["git", "rev-parse", "--show-toplevel"], cwd=ROOT, text=True).strip()
     # Earlier commits have no flowplane_shared, so a pattern selects the packages.
-    archive = subprocess.run(["git", "archive", commit, "flowplane_*"], cwd=ROOT, capture_output=True, check=True)
+    command = ["git", "archive", commit, "flowplane_*"]
+    archive = subprocess.run(command, cwd=Path(checkout, "engine"), capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     # The node's view and backups are further processes, which must run that commit too.
     prepare = f"import os, sys; sys.path.insert(0, {str(folder)!r}); os.environ['PYTHONPATH'] = sys.path[0]"

@@ -2,6 +2,7 @@
 
 import grpc
 import pytest
+from flowplane_engine.node.partitions.partition import Partition
 from tests.languages.bpmn.build import end, process, script_task, service_task
 from tests.languages.bpmn.build import start as start_event
 from tests.node.killing import COMMIT_POINTS, SNAPSHOT_POINTS, START_POINTS
@@ -27,7 +28,16 @@ def start(node, point, victim, trigger):
     node.start("-m", "tests.node.killing", point, victim, str(trigger))
 
 
-@pytest.mark.parametrize("point", sample(COMMIT_POINTS, in_ci=["command-in-memory", "append-sent", "callers-answered"]))
+def sample_commit_points(in_ci):
+    """A compiled `Partition` calls its own methods directly, so it never reaches the points in them."""
+    cases = sample(COMMIT_POINTS, in_ci=in_ci)
+    return [
+        pytest.param(point, marks=[*case.marks, pytest.mark.interpreted]) if owner is Partition else case
+        for case, (point, (owner, _, _)) in zip(cases, COMMIT_POINTS.items(), strict=True)
+    ]
+
+
+@pytest.mark.parametrize("point", sample_commit_points(in_ci=["command-in-memory", "append-sent", "callers-answered"]))
 def test_a_node_killed_during_a_commit(node, trigger, point):
     start(node, point, "node", trigger)
     node.deploy()
@@ -48,7 +58,7 @@ def test_a_node_killed_during_a_commit(node, trigger, point):
     assert len(found) in ({4} if is_on_disk else {3, 4} if point == "append-sent" else {3})
 
 
-@pytest.mark.parametrize("point", sample(COMMIT_POINTS, in_ci=["append-started", "append-sent", "append-answered"]))
+@pytest.mark.parametrize("point", sample_commit_points(in_ci=["append-started", "append-sent", "append-answered"]))
 def test_a_log_server_killed_during_a_commit(node, trigger, point):
     start(node, point, "log", trigger)
     node.deploy()

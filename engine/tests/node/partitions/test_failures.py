@@ -97,6 +97,7 @@ def restart_with(node, change):
     node.deploy()
 
 
+@pytest.mark.interpreted
 def test_repeated_failures_in_the_middle_of_changes_interrupt_no_other_process(node):
     restart_with(node, DEFECT + DEFECTS_OUTSIDE_OF_STEPS)
     broken = {
@@ -123,6 +124,7 @@ def test_repeated_failures_in_the_middle_of_changes_interrupt_no_other_process(n
     assert "canary" not in node.errors
 
 
+@pytest.mark.interpreted
 def test_a_defect_in_an_expression_is_logged_and_counted(node):
     restart_with(node, DEFECT_IN_EXPRESSIONS)
     node.deploy(process(start(), service_task("work", "=canary"), process_id="broken"))
