@@ -3,6 +3,7 @@
 from contextlib import suppress
 
 import psutil
+from flowplane_engine.support.build import measure_compiled_code
 from tests.node.rest.client import Rest, result_of
 
 from tests.waiting import wait_until
@@ -30,6 +31,12 @@ class ViewClient(Rest):
             return None
         freshness = result_of(response)["view"]
         return freshness["age_ms"] == 0 and freshness.get("missing_cells") == missing_cells and response.json()
+
+
+def measure_view(node):
+    """Return the resident bytes of a node's view, without the compiled code that it shares with the node."""
+    view = find_view(node)
+    return view.memory_info().rss - measure_compiled_code(view.pid)
 
 
 def find_view(node):

@@ -2,13 +2,11 @@
 
 import shutil
 
-import psutil
 import pytest
-from flowplane_engine.support.build import measure_compiled_code
 from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import assert_refused, result_of
-from tests.view.client import ViewClient
+from tests.view.client import ViewClient, measure_view
 from tests.view.receiver import NETWORK, Receiver
 
 from tests.waiting import wait_until
@@ -59,8 +57,7 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         assert client.ask(f"alerts/{alert['id']}").items() >= alert.items()
         assert client.request("GET", "alerts/999").status_code == 404
         wait_until(lambda: node.status()["attention"] == alert["id"])
-        (view,) = (it for it in psutil.Process(node.process.pid).children() if "flowplane_engine.view" in it.cmdline())
-        assert view.memory_info().rss - measure_compiled_code(view.pid) < 63_000_000
+        assert measure_view(node) < 63_000_000
 
         chat = add_webhook(client, receiver.url("/teams"), kind="teams")
         assert chat["probe"]["outcome"] == "inconclusive"

@@ -13,7 +13,7 @@ from flowplane_engine.view.history import retention
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import result_of
-from tests.view.client import ViewClient, find_view
+from tests.view.client import ViewClient, measure_view
 from tests.view.destinations.opensearch.exported import ExportScenario, Indices
 from tests.view.destinations.opensearch.proxy import API_KEY, AWS_KEY, Proxy
 from tests.view.destinations.opensearch.server import running_opensearch
@@ -295,7 +295,7 @@ def test_a_node_exports_through_an_outage_a_crash_and_rebuilds(tmp_path, proxy, 
         body = {"kind": "search", "destination": proxy.destination(indices.prefix)}
         export = result_of(client.request("POST", "exports", json=body))
         start_and_find()
-        assert find_view(node).memory_info().rss < 63_000_000
+        assert measure_view(node) < 63_000_000
 
         proxy.responses["/"] = 503, b""
         client.start()
