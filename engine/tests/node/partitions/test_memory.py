@@ -117,7 +117,7 @@ IN_A_POD, LOCAL = ("--memory-limit", "128"), ("--memory-limit", "320", "--memory
     ("options", "item_bytes", "items"),
     [
         pytest.param((*IN_A_POD, "--partitions", "3"), 1, 1000, marks=pytest.mark.chaos),
-        (IN_A_POD, 200_000, 5),
+        (IN_A_POD, 170_000, 6),
         (LOCAL, 8000, 200),
     ],
     ids=["pod, small rows", "pod, large rows", "local, small rows"],
