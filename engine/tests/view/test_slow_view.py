@@ -70,6 +70,8 @@ def wait_for_timer(node):
     wait_until(node.waiting_instances)
 
 
+# The compiled engine ignores the patch of `with_view` that lets a stream wait for longer than 3 s.
+@pytest.mark.interpreted
 def test_a_stream_and_a_read_wait_for_the_view_but_no_timer_does(node):
     def count_unviewed_after(wait):
         wait(node)
