@@ -50,13 +50,18 @@ def list_jobs() -> dict[str, Any]:
     """Return the context of the page, on which the jobs with a problem come first."""
     found = load_job_states()
     is_stale = stale_database.is_stale()
-    states = sorted(found.states, key=lambda state: (state.problem is None, state.job.name))
+    states = sorted(found.states, key=_rank)
     return {
         "title": "Periodic jobs",
         "is_clock_silent": found.is_clock_silent,
         "now": _to_datetime(found.now),
         "jobs": [_describe(state, is_stale=is_stale) for state in states],
     }
+
+
+def _rank(state: JobState) -> tuple[bool, bool, str]:
+    has_failed = bool(state.record and state.record.failures)
+    return state.problem is None, not has_failed, state.job.name
 
 
 def _describe(state: JobState, *, is_stale: bool) -> JobRow:

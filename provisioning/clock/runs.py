@@ -27,6 +27,8 @@ logger = logging.getLogger(__name__)
 TIME_LIMIT_EXCEEDED = "time_limit_exceeded"
 WORK_NOT_DONE = "work_not_done"
 _CANCEL_SECONDS = 5.0
+# After this time without an answer, `config.connections.postgresql` gives a connection up.
+_STATEMENT_SECONDS = 120.0
 
 
 class Ending(Enum):
@@ -148,6 +150,9 @@ class Run:
             return Ending.STOPPED
         self.record_outcome(subject, code_of(error))
         if is_unavailable(error):
+            if self._monotonic() - self._progress_at >= _STATEMENT_SECONDS:
+                # The statement's own limit has come first. It may have waited for a lock.
+                self.record_outcome(records.TIME_LIMIT, TIME_LIMIT_EXCEEDED)
             self.outage_reason = " ".join(str(error).split())
             # That is not so after a deadlock, or on a database that is only read-only.
             self.has_lost_connection = self._database.connection is None or self._database.connection.closed

@@ -4,10 +4,14 @@ import json
 from datetime import timedelta
 
 import pytest
+from django.db import OperationalError
 
 from common.errors import Temporary
 from provisioning.clock import records
+from provisioning.clock.backlog import BacklogWatch
 from provisioning.clock.jobs import PERIODIC_JOBS
+from provisioning.clock.reporting import Reporter
+from provisioning.clock.runs import Run
 from provisioning.clock.states import load_job_states
 from provisioning.models import KeptFigures, Region
 from tenants.periodic import claim, isolating
@@ -149,6 +153,20 @@ def test_a_row_that_fails_once_an_hour_keeps_the_alert_on_between_its_attempts(c
         row._due_at = float("inf")
         clock.pass_time(3 * HOUR)
     assert read_problem("scheduled_backups") is None
+
+
+def test_a_statement_that_is_given_up_before_the_time_limit_counts_as_hung(start_clock, moved_time):
+    def wait_for_lock():
+        moved_time.skipped_seconds += 2 * MINUTE
+        raise OperationalError("The database has not responded for 120 s.")
+
+    job = doing(JOBS["budgets"], wait_for_lock)
+    reporter = Reporter([job], moved_time.monotonic)
+
+    Run(job, BacklogWatch(), reporter, moved_time.monotonic).execute()
+    reporter.report()
+
+    assert read_problem("budgets") == "hung"
 
 
 def test_the_alert_ends_when_somebody_else_has_done_the_work(start_clock):
