@@ -204,7 +204,11 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
                     "is_asleep": isinstance(error, Asleep),
                 }
                 cause = {"is_restarting": isinstance(error, Restarting), "lacks_feature": isinstance(error, NoView)}
-                return page.render("problem", context | cause, status)
+                response = page.render("problem", context | cause, status)
+                if isinstance(error, Restarting) and request.method == "GET" and not page.is_refresh:
+                    # The page promises to show the workflows again once the engine is ready.
+                    response["Refresh"] = "5"
+                return response
 
         return signed_in
 

@@ -65,7 +65,7 @@ def test_an_unattended_page_leaves_an_unbilled_cluster_alone(browser, alice, vie
     assert set(uses) == expected
 
 
-def test_a_slow_wake_is_told_as_a_wake_and_bars_no_later_call(api, alice, view, monkeypatch):
+def test_a_slow_wake_is_told_as_a_wake_and_bars_no_later_call(api, browser, alice, view, monkeypatch):
     def time_out(*_arguments):
         raise NoResponse("timed out", was_sent=False)
 
@@ -75,6 +75,7 @@ def test_a_slow_wake_is_told_as_a_wake_and_bars_no_later_call(api, alice, view, 
         slow.setattr(ViewClient, "_send", time_out)
         slow.setattr("provisioning.backends.engine.view._TIMED_OUT_FRACTION", 0)
         assert all("waking up" in client.get(address).json()["detail"] for _ in range(4))
+        assert browser(alice).get(f"{view}/processes")["Refresh"] == "5"
     Cluster.objects.update(is_asleep=False)
     assert client.get(address).status_code == 200
 
