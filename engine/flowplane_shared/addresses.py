@@ -9,6 +9,7 @@ import re
 import socket
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import urlsplit
 
@@ -29,6 +30,8 @@ _NOT_PUBLIC: Final = tuple(
     )
 )
 _GLOBAL_UNICAST: Final = ip_network("2000::/3")
+# How long a connection to one address is awaited before the next one is tried too (RFC 8305).
+HEAD_START_SECONDS: Final = 0.25
 _NAT64: Final = ip_network("64:ff9b::/96")
 _HOST_NAME: Final = re.compile(r"(?=.{1,253}$)([a-z0-9_-]{1,63}\.)*[a-z][a-z0-9-]{0,62}\.?")
 
@@ -124,10 +127,18 @@ def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypt
         found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
     except (OSError, ValueError, OverflowError):
         return []
-    addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
+    addresses = alternate_families(str(entry[4][0]) for entry in found)
     if all(is_allowed(address, networks, is_encrypted=is_encrypted) for address in addresses):
         return addresses
     return []
+
+
+def alternate_families(addresses: Iterable[str]) -> list[str]:
+    """Return each address once, IPv6 and IPv4 in turn, because a network often drops all traffic of one family."""
+    families: dict[bool, list[str]] = {}
+    for address in dict.fromkeys(addresses):
+        families.setdefault(":" in address, []).append(address)
+    return [address for turn in zip_longest(*families.values()) for address in turn if address]
 
 
 def is_allowed(text: str, networks: Iterable[str] = (), *, is_encrypted: bool = True) -> bool:

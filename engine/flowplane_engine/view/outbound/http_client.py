@@ -10,6 +10,8 @@ import h11
 
 from flowplane_engine import __version__
 from flowplane_engine.view.outbound.errors import RemoteFailed
+from flowplane_engine.view.outbound.probes import note_response
+from flowplane_engine.view.outbound.racing import connect_first
 from flowplane_engine.view.outbound.resolver import Resolver
 from flowplane_engine.view.outbound.tunnel import open_tunnel
 from flowplane_shared.proxy import ProxyFailed
@@ -85,7 +87,9 @@ class HttpClient:
                     connection = h11.Connection(h11.CLIENT)
                     writer.write(connection.send(_make_head(method, target, headers, len(body))))
                     writer.write(connection.send(h11.Data(data=body)))
-                    return await self._read_response(connection, reader)
+                    response = await self._read_response(connection, reader)
+                    note_response()
+                    return response
                 finally:
                     self._release(reader, writer)
         except TimeoutError:
@@ -98,22 +102,26 @@ class HttpClient:
             ) from None
 
     async def _connect(self, target: Target, seconds: float) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Only the host's last address gets the `seconds` that a request has chosen, so that each one is tried."""
-        proxy, failure = (
-            self._resolver.proxy,
-            f"The {self._rules.noun} accepts no connection, or a firewall is in the way.",
-        )
-        addresses = await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted)
-        for number, address in enumerate(addresses, 1):
-            try:
-                if proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
-                    return await asyncio.open_connection(sock=await open_tunnel(proxy, address, target.port))
-                async with asyncio.timeout(max(_CONNECT_SECONDS, seconds if number == len(addresses) else 0)):
+        """Connecting may take the `seconds` that a request has chosen, if that is longer than usual."""
+        proxy = self._resolver.proxy
+        failure = f"The {self._rules.noun} accepts no connection, or a firewall is in the way."
+
+        async def connect(address: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+            nonlocal failure
+            if not proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
+                async with asyncio.timeout(max(_CONNECT_SECONDS, seconds)):
                     return await asyncio.open_connection(address, target.port)
-            except OSError as error:
-                if isinstance(error, ProxyFailed):
-                    failure = str(error)
-        raise RemoteFailed(failure)
+            try:
+                return await asyncio.open_connection(sock=await open_tunnel(proxy, address, target.port))
+            except ProxyFailed as error:
+                failure = str(error)
+                raise
+
+        addresses = await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted)
+        try:
+            return await connect_first(addresses, connect, lambda streams: streams[1].transport.abort())
+        except OSError:
+            raise RemoteFailed(failure) from None
 
     def _release(self, _reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.transport.abort()

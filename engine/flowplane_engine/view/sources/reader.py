@@ -19,6 +19,7 @@ from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.view.sources import schemas
 from flowplane_engine.view.sources.losses import Loss, Skipping, find_losses, find_repetition
+from flowplane_engine.view.sources.offset_searches import OffsetSearches
 from flowplane_engine.view.sources.position import Position
 from flowplane_engine.view.sources.records import NO_VALUE
 from flowplane_engine.view.sources.restores import find_missed, follow_timeline
@@ -61,6 +62,7 @@ class Reader(ABC):
     def __init__(self, source: Source, view: Dependencies, store: Callable[[Source], None]) -> None:
         self.source = source
         self.position = Position(view.events.database, source.id, view.follower.progress.now)
+        self.searches = OffsetSearches(self.position)
         self.is_taking = False
         self._is_outdated = False
         self._store = store

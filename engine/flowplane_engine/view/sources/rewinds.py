@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.erasures import make_digest
 from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.support.times import SECOND, describe_duration
-from flowplane_engine.view.destinations.kafka.consumer import Consumer, Edge
-from flowplane_engine.view.outbound.errors import RemoteFailed
+from flowplane_engine.view.destinations.kafka.consumer import Consumer
 from flowplane_engine.view.sources.ranges import Range, find_starts, subtract
 from flowplane_engine.view.sources.records import Unusable, to_events, to_messages
 from flowplane_engine.view.stalls.stall import count_of
@@ -27,9 +26,10 @@ if TYPE_CHECKING:
 
 _MAX_CHECKED: Final = 10_000
 _MAX_NAMES: Final = 20
-# Both together stay below a request's deadline.
-_OFFSET_SECONDS: Final = 4.0
-_CHECK_SECONDS: Final = 3.0
+# For the search and the check together. This is below a request's deadline.
+_PREVIEW_SECONDS: Final = 7.0
+# By default, a broker with tiered storage searches its remote store for this long.
+_REMOTE_SEARCH_SECONDS: Final = 30.0
 
 
 class Rewind:
@@ -38,6 +38,7 @@ class Rewind:
     def __init__(self, reader: Reader, time: int | None, erasures: Sequence[Erasure], now: int) -> None:
         self._source = reader.source
         self._position = reader.position
+        self._searches = reader.searches
         self._time = time
         self._now = now
         since = self._position.tally.backup_time if time is None else time
@@ -46,6 +47,7 @@ class Rewind:
         self._secrets = {it.secret for it in erasures}
         self._firsts: dict[Partition, int] = {}
         self._starts: dict[Partition, int] = {}
+        self._is_compacted: dict[str, bool] = {}
         self._names = Counter[str]()
         self._counts = Counter[str]()
         self._is_complete = False
@@ -59,16 +61,14 @@ class Rewind:
 
     async def ask_kafka(self, networks: Sequence[str], *, checks_records: bool) -> None:
         """Find the offsets, and perhaps read the first records. Raises `RemoteFailed`."""
-        with closing(Consumer(self._source.kafka, networks, self._source.topics)) as consumer:
-            try:
-                async with asyncio.timeout(_OFFSET_SECONDS):
-                    await self._find_offsets(consumer)
-            except TimeoutError:
-                raise RemoteFailed("Kafka has not responded in time.") from None
+        deadline = asyncio.get_running_loop().time() + _PREVIEW_SECONDS
+        time = self._position.tally.missed_since if self._time is None else self._time
+        consumer = Consumer(self._source.kafka, networks, self._source.topics, _REMOTE_SEARCH_SECONDS)
+        self._firsts, self._starts, self._is_compacted = await self._searches.find(consumer, self._source.etag, time)
+        with closing(consumer), suppress(TimeoutError):
             if checks_records:
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(_CHECK_SECONDS):
-                        self._is_complete = await self._check_records(consumer)
+                async with asyncio.timeout_at(deadline):
+                    self._is_complete = await self._check_records(consumer)
 
     def list_ranges(self) -> list[Range]:
         """Return the records to read again. The source may have moved on since the last call."""
@@ -92,23 +92,11 @@ class Rewind:
             "preview_id": self.preview_id,
         }
 
-    async def _find_offsets(self, consumer: Consumer) -> None:
-        await consumer.refresh()
-        consumer.check_topics(may_be_missing=True)
-        tally = self._position.tally
-        for topic, topic_id in consumer.topic_ids.items():
-            if tally.topic_ids.get(topic, topic_id) != topic_id:
-                raise RemoteFailed(f"The topic {topic} is no longer the one that the source has read.")
-        if any(consumer.is_missing(it.topic) for it in self._position.offsets):
-            consumer.check_topics()
-        self._starts = self._firsts = await consumer.find_offsets(consumer.leaders, Edge.EARLIEST)
-        if time := tally.missed_since if self._time is None else self._time:
-            self._starts = await consumer.find_offsets(consumer.leaders, time)
-
     async def _check_records(self, consumer: Consumer) -> bool:
         """Return whether all were checked."""
         ranges = self.list_ranges()
         while ranges:
+            await consumer.refresh()
             parts, failure = await consumer.fetch(find_starts(ranges))
             if failure:
                 raise failure
@@ -167,6 +155,23 @@ class Rewind:
         if self._lacks_records():
             warnings.append(
                 "Kafka may have deleted some of the wanted records. The source begins with the oldest one left."
+            )
+        return warnings + self._warn_of_compaction()
+
+    def _warn_of_compaction(self) -> list[str]:
+        """Compaction leaves a partition's first offset where it is, so only the topic's settings show it."""
+        wanted = self._position.tally.missed if self._time is None else self._position.list_reached()
+        topics = sorted({it.partition.topic for it in wanted if it.start < it.end})
+        warnings = []
+        if compacted := [it for it in topics if self._is_compacted.get(it)]:
+            warnings.append(
+                f"Kafka compacts {', '.join(compacted)}, and may have removed each record that a later one with the "
+                "same key has replaced. The source reads only the records that are left."
+            )
+        if unknown := [it for it in topics if it not in self._is_compacted]:
+            warnings.append(
+                f"Kafka does not tell this user whether it compacts {', '.join(unknown)}. If it does, some of the "
+                "wanted records may be gone. With the right DescribeConfigs, the preview can check that."
             )
         return warnings
 

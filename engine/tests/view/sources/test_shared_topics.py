@@ -98,6 +98,19 @@ def test_after_a_restore_each_record_takes_effect_once(tmp_path, kafka, prefix):
         assert take_numbers(node) == [*range(9), 12]
 
 
+def test_a_preview_names_the_topics_that_kafka_compacts(client, kafka):
+    plain, compacted = kafka.create_topic(), kafka.create_topic(config={"cleanup.policy": "compact,delete"})
+    for topic in (plain, compacted):
+        kafka.send(topic, {"key": b"order", "value": b"{}"})
+    source = client.add(plain, compacted)
+    client.wait_for(source, skipped_count=2)
+
+    preview = change(client, "POST", f"sources/{source}/rewind", to_time="2020-01-01T00:00:00Z", dry_run=True)
+
+    warnings = [it for it in preview["warnings"] if "compacts" in it]
+    assert [it.partition(", and may")[0] for it in warnings] == [f"Kafka compacts {compacted}"]
+
+
 def rewind(client, source, **target):
     preview = change(client, "POST", f"sources/{source}/rewind", **target, dry_run=True)
     change(client, "POST", f"sources/{source}/rewind", **target, preview_id=preview["preview_id"])

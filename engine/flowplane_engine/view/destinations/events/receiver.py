@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import SECOND
-from flowplane_engine.view.destinations.base.event_batches import EventBatches
+from flowplane_engine.view.destinations.base.event_batches import BATCH_BYTES, EventBatches
 from flowplane_engine.view.destinations.events.handshake import ORIGIN_HEADER, read_consent
 from flowplane_engine.view.outbound.errors import RemoteFailed, TooLarge
 from flowplane_engine.view.outbound.http_client import Response
@@ -21,7 +21,7 @@ from flowplane_shared.addresses import parse_url
 from flowplane_shared.signatures import sign
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from flowplane_engine.view.destinations.base.cloud_events import Encoded
     from flowplane_engine.view.destinations.events.settings import EventsDestination
@@ -38,9 +38,9 @@ class Receiver(EventBatches):
     """Any status from 200 to 299 confirms a request."""
 
     def __init__(self, source: str, settings: EventsDestination, secret: str, networks: Sequence[str]) -> None:
-        super().__init__(source)
-        self._target = parse_url(settings.url, allows_http=True)
         self._is_single = settings.format == "single"
+        super().__init__(source, 0 if self._is_single else BATCH_BYTES)
+        self._target = parse_url(settings.url, allows_http=True)
         self._origin = settings.handshake_origin
         self._headers = settings.headers | ({ORIGIN_HEADER: self._origin} if self._origin else {})
         self._secret = secret
@@ -76,12 +76,8 @@ class Receiver(EventBatches):
         self._http_client.close()
         return await self._http_client.send(self._target, self._headers, b"", "OPTIONS")
 
-    def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
-        if self._is_single:
-            return [[it] for it in events]
-        return [events]
-
-    async def _send_batch(self, batch: list[Encoded]) -> None:
+    async def _send_round(self, batches: list[list[Encoded]]) -> Sequence[RemoteFailed | TooLarge | None]:
+        (batch,) = batches
         await sleep(self._next_at - time.monotonic())
         self._next_at = time.monotonic() + self._interval_seconds
         if self._is_single:
@@ -98,9 +94,10 @@ class Receiver(EventBatches):
             send = self._http_client.send
         response = await send(self._target, headers, body)
         if response.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-            raise TooLarge
+            return [TooLarge()]
         if _RULES.classify(response.status) is not Outcome.ACCEPTED:
             raise RemoteFailed(self._explain(response.status), retry_after_seconds=response.retry_after_seconds)
+        return [None]
 
     def _explain(self, status: int) -> str:
         advice = ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
@@ -12,12 +13,13 @@ from flowplane_engine.view.destinations.kafka.metadata import TopicsRequest, rea
 from flowplane_engine.view.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from flowplane_engine.view.destinations.kafka.connections import Broker
     from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
 
 _Value = TypeVar("_Value")
+_Result = TypeVar("_Result")
 
 _METADATA_SECONDS: Final = 10.0
 _MAX_PARTITIONS: Final = 2000
@@ -38,13 +40,15 @@ class KafkaClient:
         topic_ids: of the topics that exist, if the broker has ids.
     """
 
-    def __init__(self, settings: KafkaConnection, networks: Sequence[str], topics: Sequence[str]) -> None:
-        """`networks` are allowed although they are not public."""
+    def __init__(
+        self, settings: KafkaConnection, networks: Sequence[str], topics: Sequence[str], work_seconds: float = 0
+    ) -> None:
+        """`networks` are allowed although they are not public. A broker gets `work_seconds` more for each request."""
         self.leaders: dict[Partition, Broker | None] = {}
         self.topic_ids: dict[str, str] = {}
         self._topics = list(topics)
         self._servers = [(server.host, server.port) for server in settings.servers]
-        self._connections = Connections(settings, networks)
+        self._connections = Connections(settings, networks, work_seconds)
         self._codes: dict[str, int] = {}
         self._fresh_until = 0.0
 
@@ -95,12 +99,32 @@ class KafkaClient:
                 groups[leader][partition] = value
         return groups
 
+    async def _ask_leaders(
+        self, values: Mapping[Partition, _Value], ask: Callable[[Broker, dict[Partition, _Value]], Awaitable[_Result]]
+    ) -> list[_Result]:
+        """Ask all leaders at once, each about its own partitions. A failure is raised when all have finished."""
+        asking = (ask(broker, group) for broker, group in self._group_by_leader(values).items())
+        results = []
+        for result in await asyncio.gather(*asking, return_exceptions=True):
+            if isinstance(result, BaseException):
+                raise result
+            results.append(result)
+        return results
+
     async def _request_any(self, request: object) -> Any:
         failures = []
-        for server in list(self._servers):
+        untried = list(dict.fromkeys(self._servers))
+        while untried:
+            try:
+                server = await self._connections.choose(untried)
+            except RemoteFailed as failure:
+                failures.append(failure)
+                break
             try:
                 return await self._connections.request(server, request)
             except RemoteFailed as failure:
                 failures.append(failure)
-                self._servers.append(self._servers.pop(0))
+                untried.remove(server)
+                self._servers.remove(server)
+                self._servers.append(server)
         raise failures[0]

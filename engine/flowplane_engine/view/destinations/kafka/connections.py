@@ -13,6 +13,7 @@ import re
 import ssl
 import time
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from aiokafka import errors
@@ -24,6 +25,8 @@ from flowplane_engine.view.destinations.kafka.settings import join_address
 from flowplane_engine.view.destinations.kafka.tokens import TokenEndpoint, sign_msk_token
 from flowplane_engine.view.destinations.kafka.tunnels import TunnelingLoop
 from flowplane_engine.view.outbound.errors import RemoteFailed
+from flowplane_engine.view.outbound.probes import note_response
+from flowplane_engine.view.outbound.racing import connect_first
 from flowplane_engine.view.outbound.resolver import Resolver
 from flowplane_shared.proxy import Proxy, ProxyFailed
 
@@ -37,6 +40,8 @@ Broker = tuple[str, int]
 
 TIMEOUT_SECONDS: Final = 20
 _CONNECT_SECONDS: Final = 10
+# Each broker has a name of its own.
+_LOOKUPS: Final = 16
 _MAX_RESPONSE_BYTES: Final = 32 * 1024 * 1024
 # More than of a token's lifetime, so that the next session begins with a new token.
 _USED_SHARE_OF_SESSION: Final = 0.85
@@ -60,6 +65,7 @@ class _Connection(AIOKafkaConnection):  # type: ignore[misc]
     async def send(self, request: object) -> Any:
         sent_at = time.monotonic()
         response = await super().send(request)
+        note_response()
         if isinstance(request, SaslAuthenticateRequest):
             if (lifetime_ms := getattr(response, "session_lifetime_ms", 0)) > 0:
                 self._renew_at = sent_at + lifetime_ms / 1000 * _USED_SHARE_OF_SESSION
@@ -111,9 +117,11 @@ class _TlsForName:
 class Connections:
     """At most one to each broker, opened when it is needed. A broker is asked one thing at a time."""
 
-    def __init__(self, settings: KafkaConnection, networks: Sequence[str]) -> None:
+    def __init__(self, settings: KafkaConnection, networks: Sequence[str], work_seconds: float = 0) -> None:
+        """A broker may work on a request for `work_seconds` longer than usual."""
         self._settings = settings
-        self._resolver = Resolver(networks, settings.ca_certificate)
+        self._work_seconds = work_seconds
+        self._resolver = Resolver(networks, settings.ca_certificate, _LOOKUPS)
         self._open: dict[Broker, _Connection] = {}
         self._tls: ssl.SSLContext | None = None
         self._endpoint = TokenEndpoint(settings, networks) if settings.oauth_token_url else None
@@ -131,6 +139,24 @@ class Connections:
         except BaseException:
             self._close(broker)
             raise
+
+    async def choose(self, brokers: Sequence[Broker]) -> Broker:
+        """Return a broker that has a connection, or else the first one that accepts one. Raises `RemoteFailed`."""
+        failures: dict[Broker, RemoteFailed] = {}
+
+        async def reach(broker: Broker) -> Broker:
+            try:
+                with _explaining(broker, self._settings):
+                    await self._provide(broker)
+            except RemoteFailed as failure:
+                failures[broker] = failure
+                raise
+            return broker
+
+        try:
+            return await connect_first(sorted(brokers, key=lambda it: it not in self._open), reach, lambda _: None)
+        except RemoteFailed:
+            raise failures[brokers[0]] from None
 
     def close(self) -> None:
         """Close all connections. The next request opens one again."""
@@ -176,15 +202,10 @@ class Connections:
 
     async def _connect(self, broker: Broker) -> _Connection:
         async with asyncio.timeout(TIMEOUT_SECONDS):
-            *others, last = await self._resolver.resolve(
-                *broker, is_encrypted=self._settings.tls, subject=_name(broker)
-            )
+            addresses = await self._resolver.resolve(*broker, is_encrypted=self._settings.tls, subject=_name(broker))
         if self._settings.tls:
             await self._load_tls()
-        for address in others:
-            with suppress(OSError):
-                return await self._connect_to(address, broker)
-        return await self._connect_to(last, broker)
+        return await connect_first(addresses, partial(self._connect_to, broker=broker), _Connection.close)
 
     async def _connect_to(self, address: str, broker: Broker) -> _Connection:
         settings = self._settings
@@ -194,7 +215,7 @@ class Connections:
             address,
             port,
             client_id="flowplane-engine",
-            request_timeout_ms=TIMEOUT_SECONDS * 1000,
+            request_timeout_ms=(TIMEOUT_SECONDS + self._work_seconds) * 1000,
             ssl_context=self._tls and _TlsForName(self._tls, host),
             security_protocol=("SASL_" if settings.sasl_mechanism else "") + ("SSL" if settings.tls else "PLAINTEXT"),
             sasl_mechanism="OAUTHBEARER" if bearer else settings.sasl_mechanism,

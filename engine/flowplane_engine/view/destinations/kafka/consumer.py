@@ -7,9 +7,10 @@ import random
 from collections import defaultdict
 from enum import IntEnum
 from itertools import chain
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from aiokafka.consumer.fetcher import READ_COMMITTED, PartitionRecords
+from aiokafka.protocol.admin import DescribeConfigsRequest
 from aiokafka.protocol.fetch import FetchRequest
 from aiokafka.protocol.offset import OffsetRequest
 from aiokafka.structs import TopicPartition
@@ -17,6 +18,7 @@ from aiokafka.structs import TopicPartition
 from flowplane_engine.view.destinations.kafka.batches import Batches, BatchTooLarge
 from flowplane_engine.view.destinations.kafka.client import KafkaClient, Partition
 from flowplane_engine.view.destinations.kafka.errors import check_code, to_failure
+from flowplane_engine.view.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -27,6 +29,8 @@ if TYPE_CHECKING:
 _FETCH_BYTES: Final = 1024 * 1024
 _WAIT_MS: Final = 500
 _OUT_OF_RANGE: Final = 1
+_TOPIC_RESOURCE: Final = 2
+_CLEANUP_POLICY: Final = "cleanup.policy"
 
 
 class Edge(IntEnum):
@@ -126,13 +130,29 @@ class Consumer(KafkaClient):
         With a time in ms, it is that of the first record from then on, or -1 if there is none.
         """
         offsets = {}
-        for broker, edges in self._group_by_leader(dict.fromkeys(partitions, edge)).items():
-            response = await self._connections.request(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))
+        for response in await self._ask_leaders(dict.fromkeys(partitions, edge), self._list_offsets):
             for topic, answers in response.topics:
                 for number, code, _, offset in answers:
                     check_code(code, topic)
                     offsets[Partition(topic, number)] = offset
         return offsets
+
+    async def find_compaction(self) -> dict[str, bool]:
+        """Return whether each topic is compacted. A topic is left out if Kafka does not tell.
+
+        That needs the right DescribeConfigs, which the right to read does not include.
+        """
+        request = DescribeConfigsRequest([(_TOPIC_RESOURCE, topic, [_CLEANUP_POLICY]) for topic in self._topics])
+        try:
+            response = await self._request_any(request)
+        except RemoteFailed:
+            return {}
+        return {
+            topic: "compact" in value.lower()
+            for code, _, _, topic, settings in response.resources
+            for name, value, *_ in settings
+            if not code and name == _CLEANUP_POLICY and value is not None
+        }
 
     async def fetch(self, offsets: Mapping[Partition, int]) -> tuple[list[Fetched], BaseException | None]:
         """Return the next records of the partitions that work, and why another does not. It waits briefly for some."""
@@ -145,6 +165,9 @@ class Consumer(KafkaClient):
         failures = [result for result in results if isinstance(result, BaseException)]
         failures += [part.failure for part in parts if part.failure]
         return [part for part in parts if not part.failure], next(iter(failures), None)
+
+    async def _list_offsets(self, broker: Broker, edges: dict[Partition, int]) -> Any:
+        return await self._connections.request(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))
 
     async def _fetch_from(self, broker: Broker, offsets: dict[Partition, int], max_bytes: int) -> list[Fetched]:
         # A broker fills its response in the order of the request, so each partition must be the first at times.

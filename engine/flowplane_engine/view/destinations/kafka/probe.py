@@ -25,8 +25,8 @@ class KafkaProbe(Consumer):
             if {UNKNOWN_TOPIC, NO_LEADER} & {*self._codes.values()}:
                 raise Inconclusive("Kafka responds, but does not have the topic yet. Create it, unless Kafka does so.")
             self.check_topics()
-            for broker in self._group_by_leader(self.leaders):
-                await self._connections.request(broker, TopicsRequest(self._topics, may_create=False))
+            request = TopicsRequest(self._topics, may_create=False)
+            await self._ask_leaders(self.leaders, lambda broker, _: self._connections.request(broker, request))
         return "Kafka responds, and has the topic. The first event will show whether this user may write."
 
     async def try_reading(self, topic_ids: Mapping[str, str]) -> str:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.destinations.base.cloud_events import Encoded
     from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
+    from flowplane_engine.view.outbound.errors import RemoteFailed, TooLarge
 
 _HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-8"),)
 
@@ -39,14 +40,18 @@ class Topic(EventBatches):
         """End the connections to Kafka."""
         self._producer.close()
 
-    def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
+    def _split_into_queues(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
         groups = defaultdict(list)
         for event in events:
             groups[self._producer.find_partition(_find_key(event))].append(event)
         return groups.values()
 
-    async def _send_batch(self, batch: list[Encoded]) -> None:
-        await self._producer.send([OutgoingRecord(_find_key(it), it.content, _list_headers(it)) for it in batch])
+    async def _send_round(self, batches: list[list[Encoded]]) -> Sequence[RemoteFailed | TooLarge | None]:
+        return await self._producer.send_each([list(map(_to_record, batch)) for batch in batches])
+
+
+def _to_record(event: Encoded) -> OutgoingRecord:
+    return OutgoingRecord(_find_key(event), event.content, _list_headers(event))
 
 
 def _list_headers(event: Encoded) -> tuple[tuple[str, bytes], ...]:

@@ -24,10 +24,11 @@ class Collector(EventBatches):
         super().__init__(source)
         self.play = play
 
-    async def _send_batch(self, batch):
+    async def _send_round(self, batches):
         if self.play.random.random() < self.play.failures:
             raise RemoteFailed("away")
-        self.play.events += [json.loads(it.content) for it in batch]
+        self.play.events += [json.loads(it.content) for it in batches[0]]
+        return [None]
 
 
 class Play:

@@ -20,15 +20,15 @@ def read(kafka, topic):
 
 
 def test_each_instance_is_in_one_partition_and_a_lost_acknowledgement_repeats_nothing(scenario, kafka, monkeypatch):
-    topic, produce, answers = kafka.create_topic(3), Producer._produce, [True, False]
+    topic, produce, answers = kafka.create_topic(3), Producer._produce, [False]
 
-    async def lose_the_second_answer(*arguments):
-        code = await produce(*arguments)
+    async def lose_the_first_answer(*arguments):
+        codes = await produce(*arguments)
         if answers and not answers.pop(0):
             raise RemoteFailed("The answer was lost.")
-        return code
+        return codes
 
-    monkeypatch.setattr(Producer, "_produce", lose_the_second_answer)
+    monkeypatch.setattr(Producer, "_produce", lose_the_first_answer)
     export = create(scenario, kafka, topic)
     scenario.export(export)
     for _ in range(9):

@@ -4,7 +4,6 @@ import json
 import socket
 
 import pytest
-from flowplane_engine.view.destinations.base import event_batches
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.history import retention
 from flowplane_engine.view.outbound.errors import RemoteFailed
@@ -90,7 +89,7 @@ def test_each_export_has_its_own_filters_and_beginning(scenario, receiver):
 
 
 def test_a_retry_goes_on_with_the_refused_batch_under_its_id(scenario, receiver, monkeypatch):
-    monkeypatch.setattr(event_batches, "BATCH_BYTES", 1500)
+    monkeypatch.setattr("flowplane_engine.view.destinations.events.receiver.BATCH_BYTES", 1500)
     hook = Hook(scenario, receiver)
     scenario.finish()
     receiver.statuses["/events"] = [204, 400, 302]

@@ -1,0 +1,49 @@
+"""Connects to whichever of several equal servers responds, so that silent ones do not use up a deadline (RFC 8305)."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from flowplane_shared.addresses import HEAD_START_SECONDS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Sequence
+
+_Server = TypeVar("_Server")
+_Connection = TypeVar("_Connection")
+
+
+async def connect_first(
+    servers: Sequence[_Server],
+    connect: Callable[[_Server], Coroutine[Any, Any, _Connection]],
+    close: Callable[[_Connection], None],
+) -> _Connection:
+    """Return the first connection that is made, and close any other. Raises the last server's error if all fail.
+
+    An attempt begins when the one before it has failed, or has had its head start.
+    """
+    waiting = list(servers)
+    attempts: list[asyncio.Task[_Connection]] = []
+    try:
+        while True:
+            if waiting:
+                attempts.append(asyncio.create_task(connect(waiting.pop(0))))
+            running = [it for it in attempts if not it.done()]
+            if not running:
+                return attempts[-1].result()
+            seconds = HEAD_START_SECONDS if waiting else None
+            await asyncio.wait(running, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+            if winner := next((it for it in attempts if it.done() and not it.exception()), None):
+                attempts.remove(winner)
+                return winner.result()
+    finally:
+        for attempt in attempts:
+            attempt.cancel()
+            attempt.add_done_callback(partial(_discard, close))
+
+
+def _discard(close: Callable[[_Connection], None], attempt: asyncio.Task[_Connection]) -> None:
+    if not attempt.cancelled() and not attempt.exception():
+        close(attempt.result())
