@@ -17,7 +17,6 @@ from billing.admin.vat_checks import VatCheckAdmin
 from billing.models import BillingAccount, Seller, VatRate
 from billing.pricing.parties import clean_details, list_countries
 from billing.pricing.periods import Period
-from billing.pricing.tax import is_in_eu
 from billing.selectors.accounts import load_seller
 from billing.services import accounts
 from billing.services.invoicing.drafts import refresh_drafts
@@ -109,7 +108,12 @@ class SellerAdmin(OperatorAdmin):
 class VatRateForm(ChangeForm):
     """A country's rate from a month on."""
 
-    country = forms.ChoiceField(choices=_list_country_choices, show_hidden_initial=True)
+    country = forms.ChoiceField(
+        choices=_list_country_choices,
+        show_hidden_initial=True,
+        help_text="Outside the seller’s country, the rate applies to buyers without a VAT ID. "
+        "Across the EU’s border, add it only when the seller has registered for that country’s tax.",
+    )
     month = MonthField(
         label="From the month of",
         show_hidden_initial=True,
@@ -132,8 +136,6 @@ class VatRateForm(ChangeForm):
             self.refuse("month", "This country already has a rate from that month. Change that one.")
         elif not seller.vat_id:
             self.refuse("country", "Invoices have no tax until the seller has a VAT ID. Add it first, under Seller.")
-        elif country != seller.country and not is_in_eu(country):
-            self.refuse("country", "Flowplane charges tax only in the seller’s country and in the EU.")
 
 
 @admin.register(VatRate)

@@ -61,7 +61,7 @@ class ExchangeRateForm(ChangeForm):
 
 @admin.register(ExchangeRate)
 class ExchangeRateAdmin(OperatorAdmin):
-    """The rates at which invoices state their tax in the seller's currency."""
+    """The rates at which invoices state their tax in the currency in which the seller owes it."""
 
     list_display = ("__str__",)
     fields = ("day", "base", "rate", "quote")

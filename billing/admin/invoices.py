@@ -315,7 +315,7 @@ def _link_remedy(draft: Invoice, reason: HoldReason) -> str:
     if reason is HoldReason.SELLER_ADDRESS:
         return link(list_of(Seller), "Open the seller")
     if reason is HoldReason.EXCHANGE_RATE:
-        national = choose_tax_currency(draft.seller["country"], draft.currency, draft.period)
+        national = choose_tax_currency(draft.seller["country"], draft.buyer["country"], draft.currency, draft.period)
         # Central banks publish rates in this direction, and an operator copies their number.
         base, quote = (national, draft.currency) if national == "EUR" else (draft.currency, national)
         query = {"day": str(draft.period.days[-1]), "base": base, "quote": quote}

@@ -119,7 +119,7 @@ class Invoice(OwnedByOrganization):
 
     @property
     def converted_tax(self) -> ConvertedTax | None:
-        """The tax in the seller's currency, if that is another."""
+        """The tax in the currency in which the seller owes it, if that is another."""
         return ConvertedTax(**self.conversion) if self.conversion else None
 
 

@@ -9,7 +9,10 @@ from django.db import models
 
 
 class VatRate(models.Model):
-    """A country's standard rate. It replaces the built-in one from `month` until the country's next row."""
+    """A country's standard rate. It replaces the built-in one from `month` until the country's next row.
+
+    Across the EU's border there is no built-in rate, so only such a row taxes the country's buyers without a VAT ID.
+    """
 
     country = models.CharField(max_length=2)
     month = models.DateField(verbose_name="from the month of")

@@ -37,7 +37,7 @@ _MESSAGES = {
     HoldReason.VAT_ID_UNCONFIRMED: "Neither VIES, the EU’s register, nor an operator has confirmed the VAT ID yet.",
     HoldReason.SELLER_ADDRESS: "An operator has to add the seller’s street and city.",
     HoldReason.EXCHANGE_RATE: (
-        "An operator has to add the month’s exchange rate, to state the tax in the seller’s currency."
+        "An operator has to add the month’s exchange rate, to state the tax in the currency in which it is owed."
     ),
 }
 

@@ -60,7 +60,7 @@ def _clean_text(field: str, text: str) -> str:
 
 
 def _clean_vat_id(typed: str, country: str) -> str:
-    """Check the digits of an ID of the EU, because it decides the tax. Any other is only printed."""
+    """Check the digits of an ID of the EU, because it decides the tax. Any other is taken as it is."""
     if not country:
         raise InvalidRequest("Choose the country that issued the VAT ID.", field="country")
     if not is_in_eu(country):

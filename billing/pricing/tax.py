@@ -66,7 +66,7 @@ def choose_tax_rule(
     """Return how an electronic service between these two is taxed. A buyer without a country counts as domestic.
 
     The `rates` that operators have stated for the month come first, then the seller's own, then the month's
-    `standard_rates`, and last the package's.
+    `standard_rates`, and last the package's. Across the EU's border, only a stated rate applies.
     """
 
     def charge_in(country: str, own_percent: str = "") -> TaxRule:
@@ -79,9 +79,21 @@ def choose_tax_rule(
         return TaxRule()
     if buyer.country in ("", seller.country):
         return charge_in(seller.country, seller.tax_percent)
-    if not (is_in_eu(seller.country) and is_in_eu(buyer.country)):
-        return TaxRule()
+    if not _are_in_eu(seller.country, buyer.country):
+        # The seller must first register in that country, and a buyer with a VAT ID accounts for the tax itself.
+        return TaxRule() if buyer.vat_id else _charge(rates.get(buyer.country, Decimal(0)))
     return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else charge_in(buyer.country)
+
+
+def find_reporting_country(seller_country: str, buyer_country: str) -> str:
+    """Return the country to which the seller reports an invoice's tax. Within the EU, that is its own."""
+    if not buyer_country or _are_in_eu(seller_country, buyer_country):
+        return seller_country
+    return buyer_country
+
+
+def _are_in_eu(*countries: str) -> bool:
+    return all(map(is_in_eu, countries))
 
 
 def _charge(percent: Decimal) -> TaxRule:

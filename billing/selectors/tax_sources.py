@@ -52,10 +52,9 @@ def _predict_reasons(seller: Party, period: Period) -> set[HoldReason]:
     for country, vat_id, currency, is_confirmed in [("", "", settings.BILLING_CURRENCY, False), *kinds]:
         rule = choose_tax_rule(seller, Party(name="", country=country, vat_id=vat_id), rates)
         if rule.percent:
-            taxed_in.add(currency)
+            taxed_in.add((currency, choose_tax_currency(seller.country, country, currency, period)))
         elif rule.category is TaxCategory.REVERSE_CHARGE and not is_confirmed:
             reasons.add(HoldReason.VAT_ID_UNCONFIRMED)
-    pairs = ((currency, choose_tax_currency(seller.country, currency, period)) for currency in taxed_in)
-    if any(national and not find_rate(currency, national, period) for currency, national in pairs):
+    if any(national and not find_rate(currency, national, period) for currency, national in taxed_in):
         reasons.add(HoldReason.EXCHANGE_RATE)
     return reasons

@@ -183,7 +183,6 @@ def test_a_vat_rate_that_is_wrong_or_without_effect_is_refused(site):
     for typed, message in (
         ({"country": "AT"}, "already has a rate"),
         ({"percent": "0.19"}, "in percent, such as 19"),
-        ({"country": "US"}, "only in the seller’s country and in the EU"),
         ({"month": "November"}, "such as 2026-11"),
         ({"percent": "210"}, "less than or equal to 100"),
     ):

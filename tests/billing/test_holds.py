@@ -10,9 +10,10 @@ from django.urls import reverse
 from billing.documents.einvoice import write_xml
 from billing.documents.pdf import write_pdf
 from billing.errors import InArrears
-from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageSpan
+from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageSpan, VatRate
 from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.holds import select_for_operators
+from billing.selectors.journal import sum_journal
 from billing.selectors.status import refuse_if_in_arrears
 from billing.selectors.tax_sources import list_advice
 from billing.services.invoicing import corrections, exchange_rates, invoices, vat_checks
@@ -156,6 +157,34 @@ def test_a_rate_is_asked_for_as_banks_publish_it(alice, site, country, currency,
     draft = draft_for(ADDRESS | {"currency": currency}, alice.organization)
     assert holds_of(draft) == ["exchange_rate"]
     assert f"base=EUR&amp;quote={quote}" in site.get(address_of("invoice_change", draft)).text
+
+
+def test_a_rate_across_the_border_of_the_eu_taxes_drafts_in_that_countrys_currency(alice, site):
+    british = ADDRESS | {"country": "GB"}
+    issued = draft_for(british)
+    assert holds_of(issued) == []
+    consumer, company = draft_for(british, alice.organization), draft_for(british | {"vat_id": "GB980780684"})
+
+    submit(site, address_of("vatrate_add"), {"country": "GB", "month": str(NOVEMBER), "percent": "20"})
+
+    assert (holds_of(consumer), holds_of(company)) == (["exchange_rate"], [])
+    assert "base=EUR&amp;quote=GBP" in site.get(address_of("invoice_change", consumer)).text
+    assert exchange_rates._list_missing() == [("EUR", "GBP", NOVEMBER)]
+    ExchangeRate.objects.create(day="2026-11-30", base="EUR", quote="GBP", rate="0.5")
+    assert holds_of(consumer) == []
+    issued.refresh_from_db()
+    assert (issued.tax, company.tax, consumer.tax) == (0, 0, round(consumer.net / 5))
+    xml = write_xml(consumer).content.decode()
+    assert ("CategoryCode>S<" in xml, "Percent>20.00<" in xml, "TaxCurrencyCode>GBP<" in xml) == (True, True, True)
+    (taxed,) = (it for it in sum_journal(NOVEMBER.next).taxes if it.tax)
+    assert (taxed.country, taxed.tax_currency, taxed.converted_tax) == ("GB", "GBP", (consumer.tax + 1) // 2)
+
+
+def test_a_british_seller_owes_german_tax_in_euros():
+    Seller.objects.update(country="GB", vat_id="GB980780684")
+    VatRate.objects.create(country="DE", month=NOVEMBER.month, percent=19)
+    draft = draft_for(ADDRESS | {"country": "DE"})
+    assert (holds_of(draft), str(draft.tax_rule), draft.converted_tax) == ([], "VAT 19 %", None)
 
 
 def test_the_tax_is_stated_at_an_operators_rate_for_good(alice, api, site, monkeypatch):

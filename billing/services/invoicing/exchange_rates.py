@@ -50,8 +50,11 @@ def fetch_due() -> None:
 
 def _list_missing() -> list[tuple[str, str, Period]]:
     country = load_seller().country
-    taxed = Invoice.objects.filter(number="", tax__gt=0).values_list("currency", "month").distinct()
-    needed = ((code, choose_tax_currency(country, code, Period(month)), Period(month)) for code, month in taxed)
+    taxed = Invoice.objects.filter(number="", tax__gt=0).values_list("buyer__country", "currency", "month").distinct()
+    needed = dict.fromkeys(
+        (code, choose_tax_currency(country, buyer_country, code, Period(month)), Period(month))
+        for buyer_country, code, month in taxed
+    )
     return [(one, other, period) for one, other, period in needed if other and not find_rate(one, other, period)]
 
 

@@ -74,11 +74,11 @@ def _complete(drafts: Sequence[Invoice]) -> None:
     accounts = {row.organization_id: row for row in BillingAccount.objects.filter(organization__in=reversed_for)}
     choose_currency, load_rate = cache(choose_tax_currency), cache(find_rate)
     for draft in drafts:
-        seller, category = Party(**draft.seller), TaxCategory(draft.tax_category)
-        reasons = find_missing_addresses(seller, Party(**draft.buyer), category)
+        seller, buyer, category = Party(**draft.seller), Party(**draft.buyer), TaxCategory(draft.tax_category)
+        reasons = find_missing_addresses(seller, buyer, category)
         if category is TaxCategory.REVERSE_CHARGE:
             reasons += _copy_evidence(draft, accounts[draft.organization_id])
-        if draft.tax and (currency := choose_currency(seller.country, draft.currency, draft.period)):
+        if draft.tax and (currency := choose_currency(seller.country, buyer.country, draft.currency, draft.period)):
             reasons += _convert_tax(draft, currency, load_rate(draft.currency, currency, draft.period))
         # An invoice over nothing only records where an adjustment went.
         draft.hold_reasons = [reason.value for reason in reasons] if draft.net else []

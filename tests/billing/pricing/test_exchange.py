@@ -25,4 +25,4 @@ def test_a_rate_serves_both_directions_and_any_minor_unit(currency, base, rate, 
     [("BG", "2025-12", ""), ("BG", "2026-01", "EUR"), ("CH", "2026-01", "CHF"), ("PA", "2026-01", "")],
 )
 def test_dollars_are_converted_into_the_national_currency_of_their_month(country, month, currency):
-    assert choose_tax_currency(country, "USD", Period.parse(month)) == currency
+    assert choose_tax_currency(country, "", "USD", Period.parse(month)) == currency

@@ -33,6 +33,24 @@ def test_the_parties_decide_the_tax(seller, country, vat_id, expected):
     assert str(choose_tax_rule(seller, Party("Buyer", country=country, vat_id=vat_id), {})) == expected
 
 
+@pytest.mark.parametrize(
+    ("seller", "country", "vat_id", "expected"),
+    [
+        (GERMAN, "GB", "", "VAT 20 %"),
+        (GERMAN, "GB", "GB980780684", "Not subject to VAT"),
+        (GERMAN, "NO", "", "Not subject to VAT"),
+        (SWISS, "GB", "", "VAT 20 %"),
+        (SWISS, "DE", "", "VAT 19 %"),
+        (SWISS, "DE", "DE811569869", "Not subject to VAT"),
+        (SWISS, "FR", "", "Not subject to VAT"),
+        (Party("Without a VAT ID", country="DE"), "GB", "", "Not subject to VAT"),
+    ],
+)
+def test_across_the_border_of_the_eu_only_a_stated_rate_applies(seller, country, vat_id, expected):
+    rates = {"GB": Decimal(20), "DE": Decimal(19)}
+    assert str(choose_tax_rule(seller, Party("Buyer", country=country, vat_id=vat_id), rates)) == expected
+
+
 def test_tax_is_rounded_half_away_from_zero():
     rule = TaxRule(TaxCategory.STANDARD, Decimal(19))
     assert [rule.apply(net) for net in (150, -150, 149)] == [29, -29, 28]
