@@ -46,7 +46,7 @@ class CeilingsForm(ChoiceForm):
         coerce=int,
         required=False,
         empty_value=None,
-        help_text=f"The disk doubles when it or the history’s share is {_THRESHOLD} full. It never shrinks.",
+        help_text=f"The disk at least doubles when it or the history’s share is {_THRESHOLD} full. It never shrinks.",
     )
     max_size = forms.ChoiceField(
         label="Largest size",

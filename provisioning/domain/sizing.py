@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from datetime import timedelta
 from enum import StrEnum, auto
 from typing import Any
 
@@ -17,6 +18,7 @@ GROWTH_PERCENT = 70
 WATCH_PERCENT = 50
 # Operations and the audit trail name this as the actor.
 GROWTH_ACTOR = "Flowplane (automatic growth)"
+EXPANSION_WINDOW = timedelta(hours=24)
 CEILINGS = ("max_disk_gib", "max_size")
 
 _HISTORY_DIVISOR = 4
@@ -79,9 +81,13 @@ def measure_memory_percent(nodes: Iterable[Mapping[str, Any]]) -> int:
     return max((node.get("memory_percent") or 0 for node in nodes), default=0)
 
 
-def choose_disk_gib(disk_mib: int, percent: int, ceiling_gib: int) -> int:
-    """Double a disk until its data is below the threshold. The steps are large, because clouds allow few of them."""
-    factor = 2
+def choose_disk_gib(disk_mib: int, percent: int, ceiling_gib: int, recent_expansions: int) -> int:
+    """Return a disk on which the data is below the threshold, and which is at least twice as large.
+
+    Each expansion within `EXPANSION_WINDOW` doubles that factor. Amazon EBS allows four changes of a volume in that
+    time, and factors of 2, 4, 8 and 16 lead from 1 GiB to `MAX_DISK_GIB`.
+    """
+    factor = 2 << recent_expansions
     while percent >= factor * GROWTH_PERCENT:
         factor *= 2
     return min(-(-factor * disk_mib // MIB_PER_GIB), ceiling_gib)

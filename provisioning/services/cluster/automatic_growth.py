@@ -139,7 +139,10 @@ def _is_over_budget(row: Cluster) -> bool:
 
 
 def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
-    disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib)
+    recent = row.operations.filter(
+        kind=OperationKind.EXPAND_DISK, state=OperationState.SUCCEEDED, finished_at__gt=Now() - sizing.EXPANSION_WINDOW
+    )
+    disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib, recent.count())
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.CEILING
     # A smaller step is better than none.

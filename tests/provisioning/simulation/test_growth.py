@@ -1,6 +1,9 @@
 """Disks are expanded, and clusters grow by themselves, in simulated time."""
 
+from datetime import timedelta
+
 import pytest
+from django.db.models import F
 
 from billing.errors import LimitReached
 from billing.models import LimitException, UsageSpan
@@ -52,8 +55,8 @@ def read_billed_mib(world):
     return UsageSpan.objects.get(resource=world.cluster_id, meter="storage", until=None).level
 
 
-@pytest.mark.parametrize(("history_share", "steps"), [(0.25, 3), (1, 5)])
-def test_a_load_that_fills_the_disk_in_an_hour_reaches_four_times_that(world, history_share, steps):
+@pytest.mark.parametrize(("history_share", "steps", "gib"), [(0.25, 2, 8), (1, 3, 32)])
+def test_a_load_that_fills_the_disk_in_an_hour_reaches_four_times_that(world, history_share, steps, gib):
     start(world, max_disk_gib=32)
     engine = world.engine
     node = engine.nodes[0]
@@ -66,8 +69,32 @@ def test_a_load_that_fills_the_disk_in_an_hour_reaches_four_times_that(world, hi
         watch(world, 1, 240)
 
     assert node.starts == 1
-    assert read_billed_mib(world) == 1024 * 2**steps
+    assert read_billed_mib(world) == 1024 * gib
     assert list_mails(world) == ["cluster_grown"] * steps
+
+
+def test_an_import_reaches_the_largest_disk_with_the_four_daily_changes_that_ebs_allows(world):
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=2**20)
+    start(world, max_disk_gib=1024)
+
+    for _ in range(4):
+        world.engine.needed_disk_mib = world.row.disk_mib * 3 // 4
+        watch(world, 2, 240)
+
+    assert world.row.disk_mib == 2**20
+    assert list_mails(world).count("cluster_grown") == 4
+
+
+def test_a_day_after_an_expansion_the_disk_only_doubles_again(world):
+    start(world, max_disk_gib=64)
+    world.engine.needed_disk_mib = 800
+    watch(world)
+    world.row.operations.update(finished_at=F("finished_at") - timedelta(hours=24))
+
+    world.engine.needed_disk_mib = 1600
+    watch(world, 3, 240)
+
+    assert world.row.disk_mib == 4096
 
 
 def test_without_ceilings_nothing_grows(world):
@@ -89,7 +116,7 @@ def test_a_reached_ceiling_is_mailed_once_and_can_be_raised(world):
     services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, max_disk_gib=64)
     watch(world)
 
-    assert (world.row.disk_mib, world.row.growth_obstacles) == (6144, {})
+    assert (world.row.disk_mib, world.row.growth_obstacles) == (12288, {})
     assert list_mails(world) == ["cluster_grown", "growth_blocked", "cluster_grown"]
 
 
