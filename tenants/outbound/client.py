@@ -22,6 +22,7 @@ from django.conf import settings
 from requests.utils import get_environ_proxies
 
 from common import __version__, pools
+from common.connecting import connect_first
 from common.errors import InvalidRequest, Temporary
 from common.tls_clients import make_client_context
 from flowplane_shared.addresses import Target, check_url, parse_url, resolve_allowed
@@ -151,21 +152,28 @@ def _open(target: Target, deadline: float, stack: ExitStack) -> socket.socket:
     proxy = _find_proxy(target)
     failure = f"{target.origin} accepts no connection, or a firewall is in the way."
     is_by_name = proxy.resolves(target.host, is_encrypted=target.is_encrypted)
-    for address in [target.host] if is_by_name else _resolve(target, deadline):
-        try:
-            if proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
-                stream = _tunnel(proxy, address, target.port, deadline, stack)
-            else:
-                stream = _connect(address, target.port, deadline, stack)
-        except OSError as error:
-            _seconds_until(deadline)
-            if isinstance(error, ProxyFailed):
+    addresses = [target.host] if is_by_name else _resolve(target, deadline)
+
+    def connect(address: str) -> tuple[socket.socket, ExitStack]:
+        nonlocal failure
+        with ExitStack() as own:
+            if not proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
+                return _connect(address, target.port, deadline, own), own.pop_all()
+            try:
+                return _tunnel(proxy, address, target.port, deadline, own), own.pop_all()
+            except ProxyFailed as error:
                 failure = str(error)
-            continue
-        if not target.is_encrypted:
-            return stream
-        return _load_tls(os.environ.get("SSL_CERT_FILE")).wrap_socket(stream, server_hostname=target.host.rstrip("."))
-    raise OutboundFailed(failure)
+                raise
+
+    try:
+        stream, cleanup = connect_first(addresses, connect, lambda it: it[1].close(), _seconds_until(deadline))
+    except OSError:
+        _seconds_until(deadline)
+        raise OutboundFailed(failure) from None
+    stack.enter_context(cleanup)
+    if not target.is_encrypted:
+        return stream
+    return _load_tls(os.environ.get("SSL_CERT_FILE")).wrap_socket(stream, server_hostname=target.host.rstrip("."))
 
 
 def _resolve(target: Target, deadline: float) -> list[str]:

@@ -1,0 +1,85 @@
+"""Connects to whichever of a host's addresses responds, so that silent ones do not use up a deadline (RFC 8305).
+
+The standard library and urllib3 try one address after another, and give each the whole timeout.
+"""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from typing import TypeVar
+
+from flowplane_shared.addresses import HEAD_START_SECONDS, alternate_families
+
+_Connection = TypeVar("_Connection")
+_DEFAULT_SECONDS = 60
+
+
+def connect_to_host(host: str, port: int, timeout: object) -> socket.socket:
+    """Return a socket with this timeout, within it after the lookup. Raises `OSError`.
+
+    Libraries pass None or a marker of their own if a caller has set no timeout.
+    """
+    seconds = timeout if isinstance(timeout, int | float) else _DEFAULT_SECONDS
+    found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+    addresses = alternate_families(str(entry[4][0]) for entry in found)
+    return connect_first(
+        addresses, lambda it: socket.create_connection((it, port), seconds), socket.socket.close, seconds
+    )
+
+
+def connect_first(
+    addresses: Sequence[str],
+    connect: Callable[[str], _Connection],
+    close: Callable[[_Connection], None],
+    seconds: float,
+) -> _Connection:
+    """Return the first connection that is made, and close any other. `connect` must have a timeout of its own.
+
+    Raises the last address's error if all fail, and `TimeoutError` after the `seconds`.
+    """
+    if len(addresses) == 1:
+        return connect(addresses[0])
+    deadline = time.monotonic() + seconds
+    # Even the last address gets half of the time.
+    head_start_seconds = min(HEAD_START_SECONDS, seconds / 2 / len(addresses))
+    waiting = list(addresses)
+    attempts: list[Future[_Connection]] = []
+
+    def discard(attempt: Future[_Connection]) -> None:
+        if not attempt.exception():
+            close(attempt.result())
+
+    try:
+        while True:
+            running = [it for it in attempts if not it.done()]
+            if winner := next((it for it in attempts if it not in running and not it.exception()), None):
+                attempts.remove(winner)
+                return winner.result()
+            if waiting:
+                attempts.append(_begin(connect, waiting.pop(0)))
+                running.append(attempts[-1])
+            elif not running:
+                return attempts[-1].result()
+            if (seconds_left := deadline - time.monotonic()) <= 0:
+                raise TimeoutError
+            wait(running, head_start_seconds if waiting else seconds_left, FIRST_COMPLETED)
+    finally:
+        for attempt in attempts:
+            attempt.add_done_callback(discard)
+
+
+def _begin(connect: Callable[[str], _Connection], address: str) -> Future[_Connection]:
+    attempt: Future[_Connection] = Future()
+
+    def run() -> None:
+        try:
+            attempt.set_result(connect(address))
+        except Exception as error:  # noqa: BLE001 - the waiting thread raises it
+            attempt.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return attempt
