@@ -5,12 +5,12 @@ from django.test import override_settings
 
 from billing.models import BillingAccount, Payment
 from billing.selectors.payments import list_organizations_in_arrears, load_payment_states
-from billing.services.collecting import collection, receivables
+from billing.services.collecting import collection
 from common.errors import Conflict
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import make_draft
 from tests.billing.payments.steps import APRIL, add_card, credit, issue, pay_now, run_clock, state_of, warn
-from tests.periodic_jobs import JOBS
+from tests.periodic_jobs import JOBS, run_jobs
 
 pytestmark = pytest.mark.django_db
 
@@ -45,10 +45,10 @@ def test_credit_notes_reverse_the_allocation(alice):
 
 
 def test_an_idle_clock_and_the_states_of_many_invoices_take_one_query_each(alice, django_assert_num_queries):
-    invoices, now = [issue(alice), issue(alice, APRIL)], database_now()
+    invoices = [issue(alice), issue(alice, APRIL)]
     warn()
     with django_assert_num_queries(2):
-        assert receivables.take_in_invoices(now=now) == 0
+        run_jobs("receivables")
         assert len(load_payment_states(invoices)) == 2
 
 
