@@ -62,11 +62,11 @@ def test_a_developer_may_repeat_the_settings_and_keep_more(api, bob, cluster):
 def test_the_console_confirms_the_number_of_backups_that_then_go(browser, alice, bob, cluster):
     url = reverse("console:cluster_schedule", args=[cluster.pk])
     form = {"backup_every_hours": 24, "backups_kept": 1, "drill_every_days": 0, "generation": cluster.spec_generation}
-    assert "needs the right to delete" in browser(bob).post(url, form | {"backups_deleted": 5}).text
+    assert "needs the right to delete" in browser(bob).confirm(url, form).text
     assert "Save and delete 5 backups" in browser(alice).post(url, form).text
     assert reloaded(cluster).backups_kept == 7
 
-    browser(alice).post(url, form | {"backups_deleted": 5})
+    browser(alice).confirm(url, form)
     create_backup(alice, cluster)
 
     assert Backup.objects.filter(cluster=cluster, state="removing").count() == 5
