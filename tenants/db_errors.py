@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import psycopg
 from django.db import InterfaceError, OperationalError
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
+
+
+class NoResponse(psycopg.OperationalError):
+    """The database has been silent for longer than a statement may take, so its connection was given up."""
 
 
 def is_unavailable(error: BaseException) -> bool:

@@ -19,7 +19,7 @@ from provisioning.clock.backlog import BacklogWatch
 from provisioning.clock.declaration import PeriodicJob
 from provisioning.clock.reporting import Reporter
 from provisioning.services import stale_database
-from tenants.db_errors import is_unavailable
+from tenants.db_errors import NoResponse, is_unavailable
 from tenants.periodic.progress import RunStopped, code_of, current_observer, log_failure
 
 logger = logging.getLogger(__name__)
@@ -27,8 +27,6 @@ logger = logging.getLogger(__name__)
 TIME_LIMIT_EXCEEDED = "time_limit_exceeded"
 WORK_NOT_DONE = "work_not_done"
 _CANCEL_SECONDS = 5.0
-# After this time without an answer, `config.connections.postgresql` gives a connection up.
-_STATEMENT_SECONDS = 120.0
 
 
 class Ending(Enum):
@@ -150,7 +148,7 @@ class Run:
             return Ending.STOPPED
         self.record_outcome(subject, code_of(error))
         if is_unavailable(error):
-            if self._monotonic() - self._progress_at >= _STATEMENT_SECONDS:
+            if isinstance(error.__cause__, NoResponse):
                 # The statement's own limit has come first. It may have waited for a lock.
                 self.record_outcome(records.TIME_LIMIT, TIME_LIMIT_EXCEEDED)
             self.outage_reason = " ".join(str(error).split())

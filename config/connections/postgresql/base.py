@@ -13,6 +13,8 @@ from typing import Any
 import psycopg
 from django.db.backends.postgresql import base
 
+from tenants.db_errors import NoResponse
+
 HEALTH_CHECK_SECONDS = 5.0
 # By role. The owner's migrations and backups may take any time.
 STATEMENT_SECONDS = {"flowplane_app": 25.0, "flowplane_system": 120.0}
@@ -55,7 +57,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
                 silent_seconds = 0.0 if ready else silent_seconds + min(time.monotonic() - began_at, 1.0)
                 if limit and silent_seconds > limit:
                     connection.pgconn.finish()
-                    raise psycopg.OperationalError(f"The database has not responded for {limit:g} s.")
+                    raise NoResponse(f"The database has not responded for {limit:g} s.")
                 awaited = steps.send(ready)
         except StopIteration as end:
             return end.value

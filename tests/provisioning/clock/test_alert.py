@@ -4,7 +4,7 @@ import json
 from datetime import timedelta
 
 import pytest
-from django.db import OperationalError
+from django.db import connection
 
 from common.errors import Temporary
 from provisioning.clock import records
@@ -14,6 +14,7 @@ from provisioning.clock.reporting import Reporter
 from provisioning.clock.runs import Run
 from provisioning.clock.states import load_job_states
 from provisioning.models import KeptFigures, Region
+from tenants.db_errors import NoResponse
 from tenants.periodic import claim, isolating
 from tests.periodic_jobs import JOBS
 from tests.provisioning.clock.conftest import (
@@ -157,8 +158,8 @@ def test_a_row_that_fails_once_an_hour_keeps_the_alert_on_between_its_attempts(c
 
 def test_a_statement_that_is_given_up_before_the_time_limit_counts_as_hung(start_clock, moved_time):
     def wait_for_lock():
-        moved_time.skipped_seconds += 2 * MINUTE
-        raise OperationalError("The database has not responded for 120 s.")
+        with connection.wrap_database_errors:
+            raise NoResponse("The database has not responded for 120 s.")
 
     job = doing(JOBS["budgets"], wait_for_lock)
     reporter = Reporter([job], moved_time.monotonic)
