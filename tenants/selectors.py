@@ -10,12 +10,13 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import BooleanField, Count, Exists, F, OuterRef, Prefetch, Q, QuerySet, Value
+from django.db.models import BooleanField, Count, Exists, F, Func, OuterRef, Prefetch, Q, QuerySet, Value
 from django.db.models.expressions import RawSQL
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
 from common.errors import InvalidRequest, NotFound
+from flowplane_shared.folding import fold
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import (
@@ -140,9 +141,16 @@ def own_membership(actor: Actor) -> Membership:
     return membership
 
 
+class _WithoutAccents(Func):
+    """A text as `fold` returns it, apart from its case."""
+
+    template = r"regexp_replace(normalize(%(expressions)s, NFKD), '[\u0300-\u036f]', '', 'g')"
+
+
 def search_members(actor: Actor, page: Page, text: str) -> Slice[Membership]:
-    """Return those of `members_of` whose name or address contains the text. One query."""
-    found = Membership.objects.filter(Q(display_name__icontains=text) | Q(user__email__icontains=text))
+    """Return those of `members_of` whose name or address contains the text, whatever its accents. One query."""
+    is_like = Q(display_name__icontains=text) | Q(user__email__icontains=text) | Q(plain_name__icontains=fold(text))
+    found = Membership.objects.alias(plain_name=_WithoutAccents("display_name")).filter(is_like)
     filters: dict[str, Any] = {**page.filters, "pk__in": found.for_organization(actor.organization)}
     return members_of(actor, Page(page.limit, page.cursor, filters) if text else page)
 

@@ -26,7 +26,7 @@ def test_members_show_name_last_sign_in_and_factor(api, browser, alice, bob):
     assert [(it["has_second_factor"], bool(it["last_sign_in_at"])) for it in listed] == [(False, False), (True, True)]
     renamed = [api(bob).patch(f"/api/v1/members/{it['id']}", {"name": " Bob <Ö> "}, format="json") for it in listed]
     assert (renamed[0].json()["name"], renamed[1].status_code) == ("Bob <Ö>", 403)
-    for query in ({"factor": "none"}, {"search": "BOB <"}):
+    for query in ({"factor": "none"}, {"search": "BOB <"}, {"search": "<o>"}, {"search": "<o\u0308>"}):
         page = session.get("/members", query)
         assert (page.context["members"], "Bob &lt;Ö&gt;" in page.text) == ([bob.membership], True)
     assert "1 member has none" in session.get("/sign-in-policy").text
