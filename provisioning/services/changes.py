@@ -162,8 +162,7 @@ def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | Non
         raise NotFound("There is no such cluster in this organization.") from None
     if expected_generation is not None and expected_generation != row.spec_generation:
         raise StaleGeneration(
-            f"The cluster has changed since you read it: it is at generation {row.spec_generation}, "
-            f"not {expected_generation}. Read it again and repeat your change.",
+            "The cluster has changed since you read it. Look at its present state, and then repeat your change.",
             spec_generation=row.spec_generation,
         )
     return row
