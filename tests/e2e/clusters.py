@@ -110,7 +110,7 @@ def _advance_cleanups(stack, time):
         database.execute(f"UPDATE provisioning_cluster SET cleanup_due_at = now() WHERE {due}", [time])
 
 
-def run_periodic_tasks(stack):
+def run_periodic_jobs(stack):
     """Restart the clock process, which runs all periodic jobs at startup."""
     stack.supervisor.stop(("clock",))
     # A cleanup that was cut off would keep its claim for longer than a test waits.
@@ -126,7 +126,7 @@ def await_cleanup(stack, is_done):
         except FileNotFoundError:  # the cleanup has deleted a folder while it was listed
             return None
 
-    run_periodic_tasks(stack)
+    run_periodic_jobs(stack)
     wait_for(probe, seconds=120, what="The cleanup of the store", min_pause=POLL_SECONDS)
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
-from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_tasks, running_cluster, steps_of
+from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_jobs, running_cluster, steps_of
 from tests.e2e.stack import POLL_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 
@@ -234,7 +234,7 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
             found = {file.parent for file in cluster.stored.glob("1/*/manifest.json")}
             return found if predicate(found) else None
 
-        run_periodic_tasks(stack)
+        run_periodic_jobs(stack)
         return wait_for(check, seconds=120, what="The backups in the store")
 
     customer.api("PATCH", cluster.path, {"backup_every_hours": 24, "backups_kept": 1})

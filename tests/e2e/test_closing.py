@@ -5,7 +5,7 @@ import requests
 
 from embedded.http_client import wait_for
 from tests.closing.steps import search, unzip
-from tests.e2e.clusters import run_periodic_tasks, running_cluster
+from tests.e2e.clusters import run_periodic_jobs, running_cluster
 from tests.factories import unique
 
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -46,7 +46,7 @@ def test_nothing_is_left_in_the_region_the_store_or_the_database(stack):
             return report["state"] in states or None
 
         wait_for(lambda: has_reached(closures[0], "deleting"), seconds=120, what="The deletion")
-        run_periodic_tasks(stack)
+        run_periodic_jobs(stack)
         wait_for(lambda: has_reached(closures[1], "completed"), seconds=300, what="Both closures")
         assert search(database.cursor(), name, cluster_name, address) == set()
     assert stack.engines(cluster.id) == []
