@@ -18,7 +18,6 @@ from provisioning.domain.enums import (
     Condition,
     ConditionStatus,
     ConditionType,
-    OperationKind,
     OperationState,
     Phase,
     StepState,
@@ -26,7 +25,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.releases import version_order
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import InMaintenance
-from provisioning.policy.kinds import KINDS, RELEASE_CHANGES
+from provisioning.policy.kinds import KINDS, declaration_of, title_of_kind
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
 from tenants.roles import Permission, Role
 
@@ -111,9 +110,6 @@ _STEPS: dict[StepState, Label] = {
     StepState.FAILED: Label("Failed", "stops"),
     StepState.SKIPPED: Label("Skipped"),
 }
-
-# Titles for the operations on a restore test's temporary copy.
-_DRILLS = {OperationKind.CREATE: "Restore test", OperationKind.DELETE: "Clean up restore test"}
 
 # Cluster fields whose changes are shown. The others are ids or are derived from these.
 _FIELDS = {
@@ -212,34 +208,17 @@ def release_direction(row: Any) -> str:
     return "downgrading" if version_order(row.release_id) < version_order(row.previous_release_id) else "upgrading"
 
 
-def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
-    """Return the title of the operation that follows a cancelled rollout, or "" for any other.
-
-    That operation has the same kind as the cancelled one. It moves the release or timeline the other way.
-    """
-    if kind in RELEASE_CHANGES and "release" in changes:
-        before, after = map(version_order, changes["release"])
-        is_reversed = after < before if kind is OperationKind.UPGRADE else after > before
-        return f"Roll back the cancelled {kind}" if is_reversed else ""
-    if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
-        timelines = changes["data_epoch"]
-        return "Roll back the cancelled restore" if int(timelines[1]) < int(timelines[0]) else ""
-    return ""
-
-
-def title_of(kind: OperationKind, *, is_drill: bool, is_to_time: bool = False) -> str:
-    """Return the title for an operation kind. `is_to_time` says that its data is that of a point in time."""
-    if kind is OperationKind.RESTORE_BACKUP and is_to_time:
-        return "Restore to a point in time"
-    return _DRILLS[kind] if is_drill and kind in _DRILLS else label_for(kind).text
+def title_of(kind: str, changes: Mapping[str, Sequence[Any]], *, is_drill: bool = False) -> str:
+    """Return the title of an operation of this kind with these changes."""
+    declared = declaration_of(kind)
+    if is_drill and declared.title_in_restore_test:
+        return declared.title_in_restore_test
+    return declared.refine_title(changes) or title_of_kind(kind)
 
 
 def operation_title(operation: OperationDetail) -> str:
     """Return an operation's title. Restore tests and rollbacks have their own titles."""
-    rollback = rollback_title(operation.kind, operation.changes)
-    return rollback or title_of(
-        operation.kind, is_drill=operation.drill_of is not None, is_to_time="as_of" in operation.changes
-    )
+    return title_of(operation.kind, operation.changes, is_drill=operation.drill_of is not None)
 
 
 def changes_of(changes: Mapping[str, Sequence[Any]], names: _Names | None = None) -> list[tuple[str, str]]:

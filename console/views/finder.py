@@ -17,7 +17,7 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound, NotPermitted
-from console.labels import title_of
+from console.labels import operation_title
 from console.manual.pages import INDEX
 from console.navigation.links import Navigation, organization_url
 from console.navigation.tables import ACCOUNT_TABS, CLUSTER_TABS, ORGANIZATION_TABS
@@ -252,7 +252,7 @@ def _with_id(actor: Actor, query: str) -> Iterator[FinderEntry]:
         return
     with suppress(NotFound):
         operation = selectors.operation(actor, wanted)
-        title = title_of(operation.kind, is_drill=operation.drill_of is not None)
+        title = operation_title(operation)
         yield FinderEntry(title, f"Operation of {operation.cluster_name}", _url("operation", wanted), query)
     with suppress(NotFound):
         yield FinderEntry("Backup", selectors.backup(actor, wanted).row.cluster.name, _url("backup", wanted), query)

@@ -62,6 +62,7 @@ def probe_edges() -> dict[str, list[bool]]:
     rows = (
         expected_to_serve(Cluster.objects.named()).exclude(conditions__contains=_UNAVAILABLE).exclude(endpoint_grpc="")
     )
+    # A connection would wake a sleeper, and its team would pay for that.
     rows = rows.filter(is_asleep=False)
     if not settings.EDGE_CHECK:
         rows = rows.filter(region__in=list(settings.INTERNAL_EDGES))

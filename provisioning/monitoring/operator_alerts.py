@@ -6,12 +6,12 @@ also needs a rule in the chart's `alerts.yaml`. The metric's label and the filte
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
-from django.db.models import CharField, DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery
+from django.db.models import Case, CharField, DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery, When
 from django.db.models.fields.json import KT
 from django.db.models.functions import Cast, Coalesce, Now
 from django.utils.timesince import timesince
@@ -19,6 +19,7 @@ from django.utils.timesince import timesince
 from billing.models import Invoice, NumberSeries, Payer
 from billing.selectors.holds import select_for_operators
 from provisioning import conditions, selectors, workqueue
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.availability import MAX_PLANNED_PAUSE
 from provisioning.domain.enums import (
@@ -27,7 +28,6 @@ from provisioning.domain.enums import (
     ConditionStatus,
     ConditionType,
     FormerState,
-    OperationKind,
     OperationState,
     OrphanState,
     StepKind,
@@ -47,6 +47,7 @@ from provisioning.models import (
     Channel,
     Cluster,
     ClusterQuerySet,
+    ClusterReading,
     FleetUpgrade,
     Installation,
     Move,
@@ -58,7 +59,7 @@ from provisioning.models import (
     SanctionCase,
 )
 from provisioning.monitoring import capacity, installation, kept, keys, stores
-from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
+from provisioning.policy.kinds import MOVE_KINDS, RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
 from provisioning.services.cluster import region_settings
@@ -198,9 +199,16 @@ def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 
 def _with_outdated_log_server(rows: ClusterQuerySet) -> QuerySet[Cluster]:
-    running = rows.managed().filter(lifecycle=Lifecycle.RUNNING)
-    outdated = running.filter(reading__nodes__contains=[{"is_log_server_outdated": True}])
-    return outdated.annotate(node_figures=F("reading__nodes"))
+    """A sleeper has no process to ask, and will start the program that its release has in its region by then."""
+    program = ("cluster__region", "cluster__release")
+    answered = ClusterReading.objects.filter(nodes__contains=[{"status": NodeStatus.SERVING}]).exclude(read_at=None)
+    newest = answered.order_by(*program, "-read_at").distinct(*program)
+    of_release = ClusterReading.objects.filter(
+        pk__in=newest.values("pk"), cluster__region=OuterRef("region"), cluster__release=OuterRef("release")
+    )
+    figures = Case(When(is_asleep=True, then=Subquery(of_release.values("nodes"))), default=F("reading__nodes"))
+    running = rows.managed().filter(lifecycle=Lifecycle.RUNNING).annotate(node_figures=figures)
+    return running.filter(node_figures__contains=[{"is_log_server_outdated": True}])
 
 
 def _explain_log_server(row: Any) -> str:
@@ -231,6 +239,10 @@ def _stuck(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     views = selectors.operations_across_organizations(Operation.objects.filter(pk__in=oldest))
     slow = [view.id for view in views if view.verdict not in (None, Verdict.PROGRESSING)]
     return unfinished(rows).filter(has_error | Q(pk__in=slow))
+
+
+def _failed_today(kinds: Collection[str]) -> Callable[[QuerySet[Operation]], QuerySet[Operation]]:
+    return lambda rows: rows.filter(kind__in=kinds, state=OperationState.FAILED, finished_at__gt=Now() - _DAY)
 
 
 def _nearly_full(rows: QuerySet[Region]) -> QuerySet[Region]:
@@ -372,11 +384,7 @@ OPERATOR_ALERTS = {
         lambda rows: rows.filter(state__in=OPEN_STATES, deadline_at__lt=Now()),
         is_urgent=True,
     ),
-    "upgrade_failed": OperatorAlert(
-        "Upgrades failed in 24 h",
-        Operation,
-        lambda rows: rows.filter(kind__in=RELEASE_CHANGES, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
-    ),
+    "upgrade_failed": OperatorAlert("Upgrades failed in 24 h", Operation, _failed_today(RELEASE_CHANGES)),
     "fleet_upgrade": OperatorAlert(
         "Fleet upgrade stopped or stuck",
         FleetUpgrade,
@@ -406,11 +414,7 @@ OPERATOR_ALERTS = {
         "Key for stored secrets missing", Installation, _if(keys.is_database_key_missing), is_urgent=True
     ),
     "restore_test": OperatorAlert("Restore tests failed", Backup, _failed_restore_test),
-    "move_failed": OperatorAlert(
-        "Moves failed in 24 h",
-        Operation,
-        lambda rows: rows.filter(kind=OperationKind.MOVE, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
-    ),
+    "move_failed": OperatorAlert("Moves failed in 24 h", Operation, _failed_today(MOVE_KINDS)),
     "move_remains": OperatorAlert("Clearing up after a move fails", Cluster, _with_remains, lambda row: row.move_error),
     "undrained": OperatorAlert(
         "Not moved by the deadline",

@@ -11,6 +11,7 @@ from common.errors import ControlPlaneError
 from provisioning.domain.enums import BackupReason, OperationKind, Phase, StepKind
 from provisioning.domain.situation import Situation
 from provisioning.policy.hooks import Hook
+from provisioning.policy.titles import Changes
 from provisioning.policy.undo_advice import UndoAdvice, UndoFacts
 from tenants.roles import Permission
 
@@ -55,6 +56,8 @@ class Declaration:
     """Everything that admission, previews, the reconciler and the console know about a kind of request.
 
     Attributes:
+        refine_title: returns another title for an operation with these changes, or "".
+        title_in_restore_test: the title on a restore test's temporary copy, if that differs.
         noun: completes "The … was cancelled", if it can be abandoned.
         participle: completes "The cluster cannot be …" in a refusal.
         way_out: what to do instead while a node is missing.
@@ -95,6 +98,8 @@ class Declaration:
     """
 
     title: str = ""
+    refine_title: Callable[[Changes], str] = lambda _changes: ""
+    title_in_restore_test: str = ""
     noun: str = "operation"
     permission: Permission = Permission.CLUSTERS_WRITE
     needs: Need = Need.NOTHING

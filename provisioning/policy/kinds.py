@@ -11,7 +11,7 @@ from provisioning.domain.health import RESIZE_WITHOUT_NODE
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.steps import declaration_of_step
-from provisioning.policy import undo_advice
+from provisioning.policy import titles, undo_advice
 from provisioning.policy.data_loss import able_to_continue
 from provisioning.policy.declaration import Declaration, Need, Rank, RollbackData, Undo
 from provisioning.policy.hooks import Hook
@@ -59,6 +59,7 @@ def _needs_recovery(situation: Situation) -> bool:
 
 _UPGRADE = Declaration(
     title="Upgrade",
+    refine_title=titles.for_upgrade,
     needs=Need.FULL_HEALTH,
     participle="upgraded",
     rules=(not_growing, resumed("upgraded")),
@@ -78,6 +79,7 @@ _OF_FORMER_ENGINE = Declaration(
 KINDS: dict[OperationKind, Declaration] = {
     OperationKind.CREATE: Declaration(
         title="Create",
+        title_in_restore_test="Restore test",
         steps=_START_FROM_BACKUP,
         succeeds_with_majority=True,
         fails_when_late=True,
@@ -128,6 +130,7 @@ KINDS: dict[OperationKind, Declaration] = {
     ),
     OperationKind.DELETE: Declaration(
         title="Delete",
+        title_in_restore_test="Clean up restore test",
         permission=Permission.CLUSTERS_DELETE,
         rules=(unprotected,),
         rank=Rank.URGENT,
@@ -207,6 +210,7 @@ KINDS: dict[OperationKind, Declaration] = {
     OperationKind.DOWNGRADE: replace(
         _UPGRADE,
         title="Downgrade",
+        refine_title=titles.for_downgrade,
         participle="downgraded",
         rules=(not_growing, resumed("downgraded")),
         point_of_no_return=(),
@@ -248,6 +252,7 @@ KINDS: dict[OperationKind, Declaration] = {
     ),
     OperationKind.RESTORE_BACKUP: Declaration(
         title="Restore backup",
+        refine_title=titles.for_restore,
         permission=Permission.CLUSTERS_DELETE,
         needs=Need.NO_MISSING_NODE,
         participle="restored in place",

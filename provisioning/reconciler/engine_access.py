@@ -30,13 +30,14 @@ from provisioning.backends.engine.access import (
 )
 from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.cells import cell_of, is_majority_of_each_cell
-from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind
+from provisioning.domain.enums import OPEN_STATES, ConditionType
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.revocations import has_token_version
 from provisioning.domain.sleep import MAX_WAKE_SECONDS, explain_inability
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.models import Cluster, Operation
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
+from provisioning.policy.kinds import list_kinds
 from provisioning.selectors.desired_state import desired_of
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit
@@ -107,7 +108,8 @@ def _will_others_learn(row: Cluster, told: Sequence[int]) -> bool:
 
 
 def _is_revoking_access(row: Cluster) -> bool:
-    return Operation.objects.filter(cluster=row, kind=OperationKind.REVOKE_ACCESS, state__in=OPEN_STATES).exists()
+    kinds = list_kinds(lambda declared: declared.revokes_tokens)
+    return Operation.objects.filter(cluster=row, kind__in=kinds, state__in=OPEN_STATES).exists()
 
 
 def _list_receiving_nodes(row: Cluster) -> Sequence[int]:

@@ -10,7 +10,7 @@ from django.contrib.admin.models import LogEntry
 from django.db import transaction
 from django.db.models import Exists, OuterRef, Q, QuerySet
 
-from provisioning.domain.enums import BackupState, OperationKind, OperationState
+from provisioning.domain.enums import BackupState, OperationState
 from provisioning.models import (
     Backup,
     Cluster,
@@ -21,6 +21,7 @@ from provisioning.models import (
     StoredFolder,
     WaveMember,
 )
+from provisioning.policy.kinds import list_kinds
 from provisioning.policy.waves import FleetState
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential, CredentialSecret, OperatorToken
@@ -76,7 +77,7 @@ def _select_operations(cutoff: datetime) -> QuerySet[Operation]:
         Exists(later),
         ~Exists(Move.objects.filter(operation=OuterRef("pk"))),
         ~Exists(WaveMember.objects.filter(maintenance__operation=OuterRef("pk"))),
-        ~Q(kind=OperationKind.DELETE),
+        ~Q(kind__in=list_kinds(lambda declared: declared.deletes_cluster)),
         ~Q(changes__has_key="release"),
         finished_at__lt=cutoff,
     )

@@ -22,7 +22,6 @@ FEATURES = {
         "BACK_UP DELETE DELETE_FORMER DOWNGRADE EXPAND_DISK MOVE RECOVER RESIZE RESTORE_BACKUP RESUME "
         "REVOKE_ACCESS SET_ARCHIVE START_NEW_ENGINE STOP_FORMER SUSPEND UNDO_DELETION UPGRADE"
     ),
-    "console/labels.py": "CREATE DELETE RESTORE_BACKUP UPGRADE",
     "console/navigation/tables.py": "UPDATE",
     "console/views/cluster/archives.py": "RESTORE_BACKUP",
     "console/views/cluster/changes.py": (
@@ -34,9 +33,7 @@ FEATURES = {
     "provisioning/former/requests.py": "DELETE_FORMER START_NEW_ENGINE STOP_FORMER",
     "provisioning/former/validators.py": "DELETE_FORMER START_NEW_ENGINE STOP_FORMER UNDO_DELETION",
     "provisioning/models/clusters.py": "CREATE",
-    "provisioning/monitoring/operator_alerts.py": "MOVE",
     "provisioning/policy/rules.py": "BACK_UP CREATE MOVE RECOVER",
-    "provisioning/reconciler/engine_access.py": "REVOKE_ACCESS",
     "provisioning/reconciler/expanding.py": "EXPAND_DISK UPGRADE",
     "provisioning/reconciler/revoking.py": "REVOKE_ACCESS",
     "provisioning/selectors/backups.py": "CREATE",
@@ -62,7 +59,6 @@ FEATURES = {
     "provisioning/services/maintenance/waves/members.py": "BACK_UP",
     "provisioning/services/moves/requests.py": "MOVE RECOVER",
     "provisioning/services/notifications/growth_mails.py": "EXPAND_DISK RESIZE",
-    "provisioning/services/old_records.py": "DELETE",
     "provisioning/services/operator/data_loss.py": "CONTINUE",
     "provisioning/services/operator/draining.py": "MOVE RECOVER",
     "provisioning/services/operator/lost_regions.py": "RECOVER",

@@ -16,7 +16,6 @@ from console.labels import (
     format_hour_interval,
     format_layout,
     label_for,
-    rollback_title,
     title_of,
 )
 from provisioning.domain.enums import (
@@ -67,10 +66,10 @@ def test_every_step_has_a_title_and_an_expected_duration(step: StepKind) -> None
 
 
 def test_restore_test_operations_have_their_own_titles() -> None:
-    assert title_of(OperationKind.CREATE, is_drill=True) == "Restore test"
-    assert title_of(OperationKind.DELETE, is_drill=True) == "Clean up restore test"
-    assert title_of(OperationKind.CREATE, is_drill=False) == "Create"
-    assert title_of(OperationKind.RESIZE, is_drill=True) == "Resize"
+    assert title_of(OperationKind.CREATE, {}, is_drill=True) == "Restore test"
+    assert title_of(OperationKind.DELETE, {}, is_drill=True) == "Clean up restore test"
+    assert title_of(OperationKind.CREATE, {}) == "Create"
+    assert title_of(OperationKind.RESIZE, {}, is_drill=True) == "Resize"
 
 
 def test_changes_show_the_values_before_and_after() -> None:
@@ -152,10 +151,10 @@ def test_audited_changes_show_no_raw_names() -> None:
 
 @pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.2.0-rc.1", "1.2.0"], ["1.2.0-beta.2", "1.2.0-rc.1"]])
 def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
-    assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
-    assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})
-    assert not rollback_title(OperationKind.DOWNGRADE, {"release": versions[::-1]})
-    assert rollback_title(OperationKind.DOWNGRADE, {"release": versions}) == "Roll back the cancelled downgrade"
+    assert title_of(OperationKind.UPGRADE, {"release": versions}) == "Upgrade"
+    assert title_of(OperationKind.UPGRADE, {"release": versions[::-1]}) == "Roll back the cancelled upgrade"
+    assert title_of(OperationKind.DOWNGRADE, {"release": versions[::-1]}) == "Downgrade"
+    assert title_of(OperationKind.DOWNGRADE, {"release": versions}) == "Roll back the cancelled downgrade"
 
 
 def test_console_and_operator_site_use_the_same_labels_for_states():

@@ -171,6 +171,21 @@ def test_a_sleeper_stays_in_every_check_and_uses_nothing(site, alice, region):
     assert "Asleep since this reading" in site.get(page_of(cluster)).text
 
 
+@pytest.mark.parametrize("is_outdated", [True, False])
+@pytest.mark.parametrize("was_read", [True, False])
+def test_a_sleeper_is_judged_by_the_newest_reading_of_its_release(alice, region, is_outdated, was_read):
+    awake, sleeper = (create_healthy(alice, cluster_request(name=name)) for name in ("awake", "sleeper"))
+    if was_read:
+        report(region, sleeper, is_log_server_outdated=not is_outdated)
+    Cluster.objects.filter(pk=sleeper.pk).update(is_asleep=True)
+    ClusterReading.objects.update(read_at=Now() - timedelta(hours=1))
+
+    report(region, awake, is_log_server_outdated=is_outdated)
+
+    listed = OPERATOR_ALERTS["log_server"].select(Cluster.objects.all())
+    assert set(listed) == ({awake, sleeper} if is_outdated else set())
+
+
 def test_a_local_region_shows_the_load_of_its_whole_machine(site, region, monkeypatch):
     Region.objects.update(backend="local")
     monkeypatch.setattr("os.getloadavg", lambda: (30.04, 9.0, 1.0))

@@ -370,7 +370,7 @@ groups:
         labels: {severity: warning}
         annotations:
           concern: move_failed
-          summary: A move from {{ $labels.region }} has failed within the last day.
+          summary: A move or recovery of a cluster in {{ $labels.region }} has failed within the last day.
           runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneMoveRemains
         expr: max without (instance, pod) (flowplane_concerns{concern="move_remains"}) > 0
