@@ -31,7 +31,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with: {name: release}
       - run: sha256sum --check SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "CHANGELOG.md lists the changes." ./*
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "CHANGELOG.md has the highlights, and links to all changes." ./*
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}

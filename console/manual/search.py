@@ -37,6 +37,7 @@ _SECONDARY_PAGES = (
     "docs/develop/",
     "docs/reference/cli.md",
     "docs/reference/rest-",
+    "docs/releases/",
 )
 _SECONDARY_WEIGHT = 0.6
 # What readers type, and what the manual calls it.

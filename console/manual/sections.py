@@ -11,8 +11,8 @@ from markdown_it import MarkdownIt
 
 from console.manual.pages import anchor_of
 
-# A comment, the target of a link, and the signs of links, code and emphasis.
-_MARKUP = re.compile(r"<!--.*?-->|\]\([^)]*\)|!?\[(?=[^\]]*\]\()|[`*]")
+# A comment, an anchor, the target of a link, and the signs of links, code and emphasis.
+_MARKUP = re.compile(r"<!--.*?-->|<a id=\S+></a>|\]\([^)]*\)|!?\[(?=[^\]]*\]\()|[`*]")
 
 
 @dataclass(frozen=True)

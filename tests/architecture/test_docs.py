@@ -6,8 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from console.manual.pages import INDEX, MOVED_PAGES, anchor_of, find_linked_files, read_contents
+from common import __version__
+from console.manual.pages import INDEX, MOVED_PAGES, find_linked_files, read_contents
+from console.manual.sections import split_sections
+from tests.released.commits import RELEASED_COMMITS
 from tests.sources import list_sources
+from tools.manual.changelog import write_changelog
 from tools.manual.site import build_site, write_redirects
 
 ROOT = Path(__file__).parents[2]
@@ -23,7 +27,8 @@ def prose_of(page):
 
 @cache
 def anchors_of(page):
-    return {anchor_of(heading) for heading in re.findall(r"^#+ (.+)$", prose_of(page), re.MULTILINE)}
+    headings = {section.anchor for section in split_sections(page.read_text())}
+    return headings | set(re.findall(r'<a id="(.+?)">', prose_of(page)))
 
 
 def leads_somewhere(folder, target, page=None):
@@ -47,7 +52,7 @@ def test_pages_that_code_and_charts_name_exist():
     named = {
         link
         for name in sources
-        for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text("latin-1"))
+        for link in re.findall(r"docs/[\w/.-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text("latin-1"))
     }
     assert named
     assert [link for link in named - MOVED_PAGES.keys() if not leads_somewhere(ROOT, link)] == []
@@ -65,6 +70,32 @@ def test_the_index_lists_every_page():
     listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
     assert set(MANUAL) - listed == {INDEX}
     assert {name for name in FILES if name.startswith("docs/adr/")} <= find_linked_files(ROOT)
+
+
+@pytest.mark.parametrize("version", [__version__, *list(RELEASED_COMMITS)[1:]])
+def test_a_release_has_highlights_and_then_a_checklist_that_the_upgrade_page_names(version):
+    sections = split_sections((ROOT / f"docs/releases/{version}.md").read_text())
+
+    assert [section.heading for section in sections if section.level == 2][:2] == ["Highlights", "Upgrade checklist"]
+    assert f"(../releases/{version}.md#upgrade-checklist)" in (ROOT / "docs/admin/upgrading.md").read_text()
+
+
+def test_the_changelog_has_only_the_beginning_of_each_release(tmp_path):
+    (tmp_path / "docs/releases").mkdir(parents=True)
+    text = "Its parts.\n\n## Highlights\n\n- [Sleep](../run/sleep.md)\n\n## Fixed\n\n- A typo\n"
+    for version in ("0.9.0", "0.10.0"):
+        (tmp_path / f"docs/releases/{version}.md").write_text(f"# Flowplane {version}\n\n{text}")
+
+    section = "Its parts.\n\n- [Sleep](docs/run/sleep.md)\n"
+    assert write_changelog(tmp_path).endswith(f"## 0.10.0\n\n{section}\n## 0.9.0\n\n{section}")
+
+
+@pytest.mark.parametrize(
+    "bookmark",
+    ["docs/admin/upgrading.md#from-040", "docs/admin/upgrading.md#operators-1", "CHANGELOG.md#lost-disks"],
+)
+def test_a_bookmark_of_a_moved_section_leads_somewhere(bookmark):
+    assert leads_somewhere(ROOT, bookmark)
 
 
 def test_the_site_redirects_a_moved_page(tmp_path):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from tools.manual import (
     camunda7_routes,
+    changelog,
     charts,
     client,
     engine,
@@ -38,5 +39,6 @@ def find_outdated(root: Path) -> dict[Path, str]:
     folder = root / "docs" / "reference"
     texts = {folder / name: "\n\n".join(filter(None, [NOTICE, *describe()])) + "\n" for name, describe in PAGES.items()}
     texts[root / client.OPERATIONS_FILE] = client.describe_operations()
+    texts[root / "CHANGELOG.md"] = changelog.write_changelog(root)
     texts |= charts.draw_charts(root / "docs" / "admin" / "performance.md")
     return {path: text for path, text in texts.items() if not path.exists() or path.read_text("utf-8") != text}

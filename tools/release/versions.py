@@ -42,6 +42,9 @@ def check_tag(tag: str, checkout: Path = CHECKOUT) -> None:
         raise SetupError(f"This commit does not have the tag {tag}. Create the tag, or check it out.")
     heading = f"## {read_version('flowplane', checkout)}"
     if heading not in (checkout / "CHANGELOG.md").read_text().splitlines():
-        raise SetupError(f"CHANGELOG.md lacks the heading `{heading}`. Finish its notes, and remove (unreleased).")
+        raise SetupError(
+            f"CHANGELOG.md lacks the heading `{heading}`. Remove (unreleased) from the release's page in "
+            "docs/releases, and run `make docs`."
+        )
     if changes := git("status", "--porcelain"):
         raise SetupError(f"These files differ from the tag {tag}. Build it in a fresh clone.\n{changes}")
