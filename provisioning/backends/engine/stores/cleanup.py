@@ -6,10 +6,14 @@ the oldest day of points. All points are listed only before segments are deleted
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+import math
+from collections.abc import Callable, Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from itertools import islice
+from time import monotonic
+from typing import TypeVar
 from uuid import UUID
 
 from provisioning.backends.engine.stores import expiry
@@ -29,6 +33,15 @@ from provisioning.backends.engine.stores.manifests import (
 
 # So that one large archive does not hold up other clusters.
 MAX_EXPIRED = 10 * MAX_REMOVALS
+MAX_SEARCH_SECONDS = 300
+PARALLEL_REQUESTS = 16
+_TOO_SLOW = (
+    f"The backup store did not list this cluster’s backups and segments within {MAX_SEARCH_SECONDS // 60} minutes. "
+    "Unused segments are kept until the store is faster, or the cluster has fewer backups."
+)
+
+_Item = TypeVar("_Item")
+_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,20 +78,24 @@ class StoreFolder:
         """List the folder, and return what has expired. The backups numbered in `completed` must have a manifest."""
         top = self._folders("")
         folders = self._backup_folders(top)
-        doubtful = (number for number in folders if number in rules.removed or rules.is_abandoned_pin(number))
-        backups = {number: self._versions(*folders[number]) for number in doubtful}
+        doubtful = [number for number in folders if number in rules.removed or rules.is_abandoned_pin(number)]
+        backups = dict(_ask_each(lambda number: (number, self._versions(*folders[number])), doubtful[:MAX_REMOVALS]))
         points, later_days = self._oldest_points(rules) if "points" in top else ([], [])
         listing = FolderListing(points=points, backups=backups)
         chains = [name for name in self._folders("archive/") if chain_began_at(name)] if "archive" in top else []
         error_message = ""
         if unused := _unused_chains(chains, listing, rules, has_later_points=bool(later_days)):
+            deadline = monotonic() + MAX_SEARCH_SECONDS
             try:
-                listing = replace(listing, manifests=self._manifests({*folders, *completed}, completed))
+                manifests = self._manifests({*folders, *completed}, completed, deadline)
+                listing = self._with_segments(
+                    replace(listing, manifests=manifests), rules, unused, later_days, deadline
+                )
             except DamagedManifest as error:
                 listing = replace(listing, has_unreadable_manifest=True)
                 error_message = f"{error.message} Unused segments are kept until that backup is repaired or deleted."
-            else:
-                listing = self._with_segments(listing, rules, unused, later_days)
+            except _TooSlow:
+                error_message = _TOO_SLOW
         expired = expiry.expired_objects(listing, rules)
         # Every restore needs the erasures, so they go with the last backup or restore point.
         if "erasures" in top and not (folders or points or later_days or rules.is_archiving or rules.is_backing_up):
@@ -160,26 +177,30 @@ class StoreFolder:
                 break
         return points, days
 
-    def _manifests(self, numbers: Collection[int], completed: Collection[int]) -> list[Manifest]:
-        manifests = []
-        for number in sorted(numbers):
-            key = f"{self._prefix}1/{number}/manifest.json"
-            content = self._bucket.read(key, max_bytes=MAX_MANIFEST_BYTES + 1)
+    def _manifests(self, numbers: Collection[int], completed: Collection[int], deadline: float) -> list[Manifest]:
+        def read(number: int) -> Manifest | None:
+            content = self._bucket.read(f"{self._prefix}1/{number}/manifest.json", max_bytes=MAX_MANIFEST_BYTES + 1)
             if content is None and number in completed:
                 raise damaged(f"backup {number}", "it is missing")
-            if content is not None and (manifest := parse_manifest(content, of=f"backup {number}")):
-                manifests.append(manifest)
-        return manifests
+            return None if content is None else parse_manifest(content, of=f"backup {number}")
+
+        return [manifest for manifest in _ask_each(read, sorted(numbers), deadline) if manifest]
 
     def _with_segments(
-        self, listing: FolderListing, rules: ExpiryRules, chains: Sequence[str], later_days: Sequence[str]
+        self,
+        listing: FolderListing,
+        rules: ExpiryRules,
+        chains: Sequence[str],
+        later_days: Sequence[str],
+        deadline: float,
     ) -> FolderListing:
         """Add the segments of these chains that have expired, and the remaining points that prove it."""
         segments: list[Version] = []
-        for name in chains:
-            candidates = replace(listing, segments=self._versions(f"archive/{name}/"))
+        for listed in _ask_each(self._versions, [f"archive/{name}/" for name in chains], deadline):
+            candidates = replace(listing, segments=listed)
             if (found := expiry.expired_segments(candidates, rules)) and later_days:
-                points = [*listing.points, *self._versions(*(f"points/{day}/" for day in later_days))]
+                days = _ask_each(self._versions, [f"points/{day}/" for day in later_days], deadline)
+                points = [*listing.points, *(point for day in days for point in day)]
                 listing, later_days = replace(listing, points=points), ()
                 found = expiry.expired_segments(replace(candidates, points=points), rules)
             segments += found
@@ -195,6 +216,20 @@ class StoreFolder:
 
     def _versions(self, *paths: str) -> list[Version]:
         return [version for path in paths for version in self._bucket.versions(self._prefix + path)]
+
+
+class _TooSlow(Exception):
+    """The search for unused segments has used up its time."""
+
+
+def _ask_each(ask: Callable[[_Item], _Result], items: Sequence[_Item], deadline: float = math.inf) -> Iterator[_Result]:
+    """Yield the results in order. Each round sends its requests together, and none begins after the deadline."""
+    for start in range(0, len(items), PARALLEL_REQUESTS):
+        if monotonic() >= deadline:
+            raise _TooSlow
+        with ThreadPoolExecutor(PARALLEL_REQUESTS) as threads:
+            results = list(threads.map(ask, items[start : start + PARALLEL_REQUESTS]))
+        yield from results
 
 
 def _unused_chains(

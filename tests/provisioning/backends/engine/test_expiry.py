@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from itertools import count
 from typing import Any
 from uuid import uuid4
 
@@ -194,3 +196,37 @@ def test_an_unreadable_manifest_keeps_every_segment_and_says_so(content: Any, pr
     plan = StoreFolder(bucket, CLUSTER).plan_cleanup(ExpiryRules(NOW, kept=frozenset({6, 7})), completed={7})
     assert [version.key for version in plan.expired] == [POINTS["b@40"]]
     assert f"backup 7 in the backup store is damaged: {problem}" in plan.error_message
+
+
+def with_many_backups(number: int) -> tuple[FakeBucket, ExpiryRules]:
+    """Each backup has a chain of its own, of which it needs the first of two segments. One point has expired."""
+    bucket = FakeBucket({POINTS["b@40"]: b""})
+    for backup in range(1, number + 1):
+        began_at = ago(100 + backup)
+        bucket.objects[f"{CLUSTER}/1/{backup}/manifest.json"] = manifest_of(NOW, since=began_at)
+        bucket.objects |= {segment_key(CLUSTER, chain_of(began_at), segment): b"" for segment in range(2)}
+    return bucket, ExpiryRules(NOW, kept=frozenset(range(1, number + 1)))
+
+
+def test_a_distant_store_is_asked_for_many_manifests_and_chains_at_once():
+    bucket, rules = with_many_backups(48)
+    together, numbers = threading.Barrier(16, timeout=20), count(1)
+    # The first five requests list the folders and the day of points.
+    bucket.on_request = lambda: next(numbers) <= 5 or together.wait()
+
+    plan = StoreFolder(bucket, CLUSTER).plan_cleanup(rules, completed=rules.kept)
+
+    assert [found[1] for version in plan.expired if (found := parse_segment(version.key))] == [1] * 48
+
+
+@pytest.mark.parametrize("seconds", [20, 5])
+def test_a_search_for_segments_that_takes_too_long_keeps_them_all_and_says_so(monkeypatch, seconds):
+    """The time ends among the manifests, or among the chains."""
+    bucket, rules = with_many_backups(48)
+    monkeypatch.setattr(cleanup, "monotonic", lambda: bucket.requests * seconds)
+
+    plan = StoreFolder(bucket, CLUSTER).plan_cleanup(rules, completed=rules.kept)
+
+    assert [version.key for version in plan.expired] == [POINTS["b@40"]]
+    assert "within 5 minutes. Unused segments are kept" in plan.error_message
+    assert bucket.requests < 2 * 48
