@@ -79,3 +79,26 @@ def test_oktas_default_external_id_causes_no_warning(alice, scim_warning):
     Directory(alice).add(ADA, externalId="00ujl29u0le5T6Aj10h7")
 
     assert scim_warning() == ""
+
+
+def test_a_directory_that_sends_only_user_names_causes_the_warning(alice, scim_warning):
+    Directory(alice).add(ADA)
+
+    assert f"a user name without an externalId, such as “{ADA}”" in scim_warning()
+
+
+@pytest.mark.parametrize("service", [okta, google])
+def test_a_provider_of_an_earlier_release_is_warned_of_and_its_member_stays(alice, provider_warning, service):
+    corp, employee = make_provider(alice), hire(ADA)
+    IdentityProvider.objects.update(requests_persistent_id=False)
+    sign_in_at(service, corp, employee)
+    Membership.objects.update(name_digest="")
+    members = set(Membership.objects.values_list("pk", flat=True))
+    assert "select “Ask for a persistent name ID”" in provider_warning()
+
+    assert sign_in_at(service, corp, employee).status_code == 302
+    assert "identified 1 member" in provider_warning()
+
+    IdentityProvider.objects.update(requests_persistent_id=True)
+    assert sign_in_at(by_lasting_id, corp, employee).status_code == 302
+    assert (provider_warning(), set(Membership.objects.values_list("pk", flat=True))) == ("", members)

@@ -17,7 +17,19 @@ def test_an_address_or_a_user_name_is_a_name_whatever_the_protocol_declares(iden
 
 
 @pytest.mark.parametrize(
-    "identifier", ["js", "jsmith", "jsmith1985", "o'neil.pat", "jürgen", "MaryAnnMcDonald-Smith", "CN=J Smith,O=Corp"]
+    "identifier",
+    [
+        "js",
+        "jsmith",
+        "jsmith1985",
+        "js1985",
+        "jsmith_2",
+        "smith-2",
+        "o'neil.pat",
+        "jürgen",
+        "MaryAnnMcDonald-Smith",
+        "CN=J Smith,O=Corp",
+    ],
 )
 def test_an_unknown_word_is_a_name_unless_the_protocol_declares_that_it_lasts(identifier):
     assert is_name(identifier, NAMES)
@@ -35,6 +47,7 @@ def test_an_unknown_word_is_a_name_unless_the_protocol_declares_that_it_lasts(id
         "auth0|5f7c8ec7c33c6c004bbafe82",
         "28c5353b8bb34984a8bd4169ba94c606@corp.example",
         "E4711",
+        "EMP4711",
         "user-7",
     ],
 )

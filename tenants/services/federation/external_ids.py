@@ -22,15 +22,10 @@ def names_in(attributes: dict[str, Any]) -> list[str]:
     return [*(it.get("value", "") for it in emails), attributes.get("userName", "")]
 
 
-def has_name_as_id(attributes: dict[str, Any]) -> bool:
-    """Return whether the user's `externalId` is a name, as the mail alias is that Microsoft Entra ID sends."""
-    external_id = attributes.get("externalId", "")
-    return bool(external_id) and is_name(external_id, names_in(attributes))
-
-
 def lasting_id_in(attributes: dict[str, Any]) -> str:
-    """Return the user's `externalId` if it cannot pass to another person, or ""."""
-    return "" if has_name_as_id(attributes) else str(attributes.get("externalId", ""))
+    """Return the user's `externalId`, or "" if that is a name, as the mail alias is that Microsoft Entra ID sends."""
+    external_id = str(attributes.get("externalId", ""))
+    return "" if not external_id or is_name(external_id, names_in(attributes)) else external_id
 
 
 def find_earlier_account(row: ScimUser) -> UUID | None:

@@ -10,7 +10,7 @@ from typing import Final
 from uuid import UUID
 
 from tenants.models import IdentityProvider, MemberGroup, ScimToken, ScimUser
-from tenants.services.federation.external_ids import has_name_as_id
+from tenants.services.federation.external_ids import lasting_id_in
 from tenants.services.federation.links import count_links_by_name
 
 # One mapping makes every user's `externalId`, so the latest users show what the directory sends.
@@ -41,7 +41,7 @@ _EXCEPTIONS: Final = (
     "Microsoft Entra ID needs no change: its members only have to sign in once more."
 )
 _NAMES_FROM_DIRECTORY: Final = (
-    "Your directory sends a name as externalId, such as “{example}”, and a name can be reused. If the directory "
+    "Your directory sends {sent}, such as “{example}”, and a name can be reused. If the directory "
     "reactivates a leaver’s user for the name’s next holder, that person gets the leaver’s account and role. "
     "In the directory’s attribute mappings, map externalId to an id that never changes. In Microsoft Entra ID, "
     "choose objectId instead of mailNickname. Members keep their access when you do."
@@ -76,8 +76,13 @@ def _describe_remedy(provider: IdentityProvider) -> str:
 
 def _warn_of_external_ids(organization_id: UUID) -> list[str]:
     users = ScimUser.objects.for_organization(organization_id).filter(is_active=True).order_by("-modified_at")
-    named = next(filter(has_name_as_id, users.values_list("attributes", flat=True)[:_EXAMINED_USERS]), None)
-    return [_NAMES_FROM_DIRECTORY.format(example=named["externalId"][:64])] if named else []
+    examined = users.values_list("attributes", flat=True)[:_EXAMINED_USERS]
+    named = next((attributes for attributes in examined if not lasting_id_in(attributes)), None)
+    if named is None:
+        return []
+    sent = "a name as externalId" if named.get("externalId") else "a user name without an externalId"
+    example = named.get("externalId") or named.get("userName", "")
+    return [_NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
 
 
 def _has_limited_groups(organization_id: UUID) -> bool:
