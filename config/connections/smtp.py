@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import smtplib
-import socket
 import ssl
 from typing import Any
 
@@ -11,18 +10,8 @@ from django.conf import settings
 from django.core.mail.backends import smtp
 from django.utils.functional import cached_property
 
-from common.connecting import connect_to_host
 from common.tls_clients import make_client_context
 from config.connections import mail_tokens
-
-
-class _Smtp(smtplib.SMTP):
-    def _get_socket(self, host: str, port: int, timeout: object) -> socket.socket:
-        return connect_to_host(host, port, timeout)
-
-
-class _SmtpWithTls(smtplib.SMTP_SSL, _Smtp):
-    """`SMTP_SSL` begins TLS on the socket of the class that follows it."""
 
 
 class EmailBackend(smtp.EmailBackend):
@@ -34,11 +23,6 @@ class EmailBackend(smtp.EmailBackend):
             # Django must not send the client's secret to the mail server.
             options["password"] = ""
         super().__init__(host, port, **options)
-
-    @property
-    def connection_class(self) -> type[smtplib.SMTP]:
-        """Large providers' names have many addresses, and the timeout is for all of them together."""
-        return _SmtpWithTls if self.use_ssl else _Smtp
 
     def open(self) -> bool | None:
         """Connect and log in. Raises `OSError`."""

@@ -22,10 +22,10 @@ from django.conf import settings
 from requests.utils import get_environ_proxies
 
 from common import __version__, pools
-from common.connecting import connect_first
 from common.errors import InvalidRequest, Temporary
 from common.tls_clients import make_client_context
 from flowplane_shared.addresses import Target, check_url, parse_url, resolve_allowed
+from flowplane_shared.connecting import connect_first
 from flowplane_shared.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
 
 MAX_URL_LENGTH = 2000

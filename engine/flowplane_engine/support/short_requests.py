@@ -10,6 +10,7 @@ from http.client import HTTPResponse, IncompleteRead
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Final, cast
 
+from flowplane_engine.support.racing import open_stream
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
@@ -49,8 +50,10 @@ async def send_request(
     lines = [f"{method} {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
     content = b""
     async with asyncio.timeout(seconds):
-        reader, writer = await asyncio.open_connection(url.hostname, url.port or (443 if tls else 80), ssl=tls)
+        reader, writer = await open_stream(url.hostname or "", url.port or (443 if tls else 80))
         try:
+            if tls:
+                await writer.start_tls(tls, server_hostname=url.hostname)
             writer.write("\r\n".join(lines).encode() + body)
             while piece := await reader.read(_MAX_RESPONSE_BYTES - len(content)):
                 content += piece

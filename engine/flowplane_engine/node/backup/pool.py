@@ -7,6 +7,9 @@ from time import sleep
 from typing import TYPE_CHECKING, Any
 
 import urllib3
+from urllib3.util import connection
+
+from flowplane_shared.connecting import race_addresses_in
 
 if TYPE_CHECKING:
     from flowplane_engine.node.backup.retries import RetryRule
@@ -18,6 +21,8 @@ class RetryingPool(urllib3.PoolManager):
     def __init__(self, rule: RetryRule, **options: Any) -> None:
         super().__init__(**options)
         self._rule = rule
+        # Amazon S3's names have eight addresses.
+        race_addresses_in(connection)
 
     def urlopen(self, method: str, url: str, **options: Any) -> urllib3.BaseHTTPResponse:  # type: ignore[override]
         """Return a final response. Raises `TransferFailed` without one."""

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import h11
 
 from flowplane_engine import __version__
+from flowplane_engine.support.racing import connect_first
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import note_response
-from flowplane_engine.view.outbound.racing import connect_first
 from flowplane_engine.view.outbound.resolver import Resolver
 from flowplane_engine.view.outbound.tunnel import open_tunnel
 from flowplane_shared.proxy import ProxyFailed

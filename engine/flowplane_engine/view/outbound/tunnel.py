@@ -6,6 +6,7 @@ import asyncio
 import re
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.support.racing import open_stream
 from flowplane_shared.proxy import UNREACHABLE, ProxyFailed, check_tunnel
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ async def open_tunnel(proxy: Proxy, address: str, port: int) -> socket.socket:
     """Return a socket on which the caller begins TLS with the server. Raises `ProxyFailed`."""
     try:
         async with asyncio.timeout(_STEP_SECONDS):
-            reader, writer = await asyncio.open_connection(proxy.host, proxy.port)
+            reader, writer = await open_stream(proxy.host, proxy.port)
     except OSError:
         raise ProxyFailed(UNREACHABLE) from None
     try:

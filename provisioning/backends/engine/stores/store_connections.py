@@ -10,10 +10,9 @@ from urllib3 import exceptions
 
 from common import pools
 from common.tls_clients import make_client_context
-from provisioning.backends.engine.stores.http_pools import PoolManager
 
 
-class StoreConnections(PoolManager):
+class StoreConnections(urllib3.PoolManager):
     """In the web process, every request to a store takes a slot of the pool for stores."""
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:  # type: ignore[override]

@@ -21,12 +21,12 @@ from aiokafka.abc import AbstractTokenProvider
 from aiokafka.conn import AIOKafkaConnection
 from aiokafka.protocol.admin import SaslAuthenticateRequest
 
+from flowplane_engine.support.racing import connect_first
 from flowplane_engine.view.destinations.kafka.settings import join_address
 from flowplane_engine.view.destinations.kafka.tokens import TokenEndpoint, sign_msk_token
 from flowplane_engine.view.destinations.kafka.tunnels import TunnelingLoop
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import note_response
-from flowplane_engine.view.outbound.racing import connect_first
 from flowplane_engine.view.outbound.resolver import Resolver
 from flowplane_shared.proxy import Proxy, ProxyFailed
 

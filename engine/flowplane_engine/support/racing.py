@@ -3,16 +3,30 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from flowplane_shared.addresses import HEAD_START_SECONDS
+from flowplane_shared.addresses import HEAD_START_SECONDS, Target, alternate_families
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
 
 _Server = TypeVar("_Server")
 _Connection = TypeVar("_Connection")
+
+
+async def open_stream(host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect to a server that the operator has named, whatever its addresses are. Raises `OSError`.
+
+    asyncio has an option for trying them side by side, but uvloop lacks it.
+    """
+    addresses = [host]
+    if not Target(host, port, "").is_address:
+        found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        addresses = alternate_families(str(entry[4][0]) for entry in found)
+    connect = partial(asyncio.open_connection, port=port)
+    return await connect_first(addresses, connect, lambda streams: streams[1].transport.abort())
 
 
 async def connect_first(

@@ -10,25 +10,49 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from flowplane_shared.addresses import HEAD_START_SECONDS, alternate_families
+from flowplane_shared.addresses import HEAD_START_SECONDS, Target, alternate_families
 
 _Connection = TypeVar("_Connection")
 _DEFAULT_SECONDS = 60
 
 
-def connect_to_host(host: str, port: int, timeout: object) -> socket.socket:
-    """Return a socket with this timeout, within it after the lookup. Raises `OSError`.
+def race_addresses_in(*modules: Any) -> None:
+    """Make the function `create_connection` of these modules try a host's addresses side by side, in this process.
 
-    Libraries pass None or a marker of their own if a caller has set no timeout.
+    Libraries offer no option for it, and many build their own clients. Nearly all connect through this function of
+    `socket` or of `urllib3.util.connection`, so a new client needs no code of its own.
     """
-    seconds = timeout if isinstance(timeout, int | float) else _DEFAULT_SECONDS
-    found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
-    addresses = alternate_families(str(entry[4][0]) for entry in found)
-    return connect_first(
-        addresses, lambda it: socket.create_connection((it, port), seconds), socket.socket.close, seconds
-    )
+    for module in modules:
+        if not isinstance(module.create_connection, _RacingConnector):
+            module.create_connection = _RacingConnector(module.create_connection)
+
+
+class _RacingConnector:
+    """Calls the original function once for each address, so that its options and its errors stay the same."""
+
+    def __init__(self, create_connection: Callable[..., socket.socket]) -> None:
+        self._create_connection = create_connection
+
+    def __call__(self, address: tuple[str, int], *arguments: Any, **options: Any) -> socket.socket:
+        host, port = address
+
+        def connect(name: str) -> socket.socket:
+            return self._create_connection((name, port), *arguments, **options)
+
+        if not host or Target(host.strip("[]"), port, "").is_address:
+            return connect(host)
+        try:
+            found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+        except UnicodeError:
+            # Each library has its own error for a malformed name.
+            return connect(host)
+        timeout = arguments[0] if arguments else options.get("timeout")
+        # Libraries pass None or a marker of their own if a caller has set no timeout.
+        seconds = timeout if isinstance(timeout, int | float) else _DEFAULT_SECONDS
+        addresses = alternate_families(str(entry[4][0]) for entry in found)
+        return connect_first(addresses, connect, socket.socket.close, seconds)
 
 
 def connect_first(
@@ -65,7 +89,7 @@ def connect_first(
             elif not running:
                 return attempts[-1].result()
             if (seconds_left := deadline - time.monotonic()) <= 0:
-                raise TimeoutError
+                raise TimeoutError("timed out")
             wait(running, head_start_seconds if waiting else seconds_left, FIRST_COMPLETED)
     finally:
         for attempt in attempts:
