@@ -7,7 +7,7 @@ import itertools
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from functools import reduce
+from functools import partial, reduce
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.backup import segments
@@ -53,6 +53,7 @@ class Archive:
         self._keys = Keys(prefix)
         self._folder = folder
         self._segment_digests: dict[str, str] = {}
+        self._listed_chains: dict[str, list[str]] = {}
 
     # Writing ----------------------------------------------------------------------------------------------------------
 
@@ -96,14 +97,23 @@ class Archive:
 
     def _note_damaged_backups(self, damaged: Chain, *, reads_content: bool) -> None:
         """Write which backups need the damaged part of a chain. Those that end before it can still be restored."""
+        stored = self._list_backups()
+        with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
+            backups = list(pool.map(partial(self._find_backup_in, damaged), stored))
         numbers = []
-        for number in self._list_backups():
+        for number, backup in zip(stored, backups, strict=True):
             with suppress(TransferFailed):
-                backup = self._find_backup(number)
-                chain = backup.archive
-                if chain and chain.chain == damaged.chain and not self._is_intact(backup, reads_content=reads_content):
+                if backup and not self._is_intact(backup, reads_content=reads_content):
                     numbers.append(number)
         (self._folder / DAMAGED_BACKUPS).write_text(" ".join(map(str, numbers)))
+
+    def _find_backup_in(self, chain: Chain, number: int) -> Manifest | None:
+        """Return a backup's manifest if it can be read and refers to this chain."""
+        with suppress(TransferFailed):
+            backup = self._find_backup(number)
+            if backup.archive and backup.archive.chain == chain.chain:
+                return backup
+        return None
 
     def append(self, number: int | None, *, writes_point: bool) -> None:
         """Add the folder's files to the chain that its manifest names, and store that as a backup or restore point."""
@@ -159,6 +169,7 @@ class Archive:
             digest = segments.chain_digest(chain.digest, hashlib.file_digest(file, "sha256").hexdigest())
         name = segments.name_segment(chain.segments, chain.digest, digest)
         self._bucket.upload(self._keys.chain(chain.chain) + name, path)
+        self._listed_chains.clear()
         return digest
 
     def _newest_points(self) -> Iterator[str]:
@@ -287,7 +298,9 @@ class Archive:
         return names
 
     def _trace(self, chain: Chain) -> list[str]:
-        return segments.trace(chain, self._bucket.list_folder(self._keys.chain(chain.chain)))
+        if chain.chain not in self._listed_chains:
+            self._listed_chains[chain.chain] = self._bucket.list_folder(self._keys.chain(chain.chain))
+        return segments.trace(chain, self._listed_chains[chain.chain])
 
     def _list_points(self, day: str) -> list[str]:
         folder = self._keys.points + day
@@ -297,6 +310,8 @@ class Archive:
         content = self._bucket.read(key, _MAX_MANIFEST_BYTES)
         if content is None:
             return None
+        # It may name segments that were stored after those listings.
+        self._listed_chains.clear()
         return Manifest.decode(content)
 
 

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.backup_location import StoreSettings
 
 PARALLEL_REQUESTS: Final = 8
+# One connection to a distant store is idle most of the time. Each part takes 5 MiB of the node's memory.
+_PARALLEL_PARTS: Final = 3
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)
 # This retries only the requests that got no response.
 _RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, respect_retry_after_header=False, redirect=False)
@@ -94,7 +96,7 @@ class Bucket:
 
     def upload(self, key: str, file: Path) -> None:
         """Write an object of any size."""
-        self._client.fput_object(self._name, key, str(file), num_parallel_uploads=1)
+        self._client.fput_object(self._name, key, str(file), num_parallel_uploads=_PARALLEL_PARTS)
 
     def _open(self, key: str) -> urllib3.BaseHTTPResponse | None:
         try:
