@@ -96,10 +96,14 @@ _ADMIN = (
     }
 )
 
+OWNER_DESCRIPTIONS: dict[Permission, str] = {
+    Permission.SIGN_IN_WRITE: "Set up company sign-in, its domains and SCIM, and require a second factor.",
+    Permission.PLAN_WRITE: "Change the organization's plan, and accept the terms of service.",
+    Permission.ORGANIZATION_TRANSFER: "Make another member the owner.",
+    Permission.ORGANIZATION_CLOSE: "Close the organization.",
+}
 # A session from the organization's identity provider lacks these, so that the provider cannot lock the owner out.
-OWNER_ONLY = frozenset(
-    {Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE, Permission.SIGN_IN_WRITE, Permission.PLAN_WRITE}
-)
+OWNER_ONLY = frozenset(OWNER_DESCRIPTIONS)
 
 PERMISSIONS: dict[Role, frozenset[Permission]] = {
     Role.OWNER: _ADMIN | OWNER_ONLY,
@@ -116,7 +120,7 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.ORGANIZATION_READ: "Read the organization and its plan.",
     Permission.MEMBERS_READ: "List members, groups and invitations.",
     Permission.CLUSTERS_READ: "Read clusters, operations, backups and env files. Changes to them need this scope too.",
-    Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters.",
+    Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters, and test their backups.",
     Permission.CLUSTERS_DELETE: (
         "Delete clusters and backups, undo a deletion, restore in place, keep fewer backups, and turn off protection. "
         "With workflows:write, also erase workflow data and change its retention."
@@ -124,15 +128,15 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
     Permission.WORKFLOWS_READ: "Read processes, instances, problems and batch operations, without variables.",
-    Permission.VARIABLES_READ: "Read the variables of instances, outside events and business keys, and search by them.",
+    Permission.VARIABLES_READ: "Read, search and export variables, outside events and business keys.",
     Permission.WORKFLOWS_WRITE: "Act on instances, set variables. Manage the history, webhooks, exports and monitors.",
-    Permission.MODELS_WRITE: "With workflows:write, deploy and delete processes, decisions and forms.",
-    Permission.TASKS_WORK: "Use the task lists. A credential has no tasks of its own, so it needs tasks:manage too.",
+    Permission.MODELS_WRITE: "With workflows:write, edit, deploy and delete processes, decisions and forms.",
+    Permission.TASKS_WORK: "Work on your own and your groups' tasks. A credential has none, and needs tasks:manage.",
     Permission.TASKS_MANAGE: "With tasks:work, read, assign and complete all user tasks, with their forms' data.",
     Permission.WEBHOOKS_READ: "List the organization's webhooks and their deliveries.",
     Permission.WEBHOOKS_WRITE: "Manage the organization's webhooks, for the events whose data the token may read.",
     Permission.AUDIT_READ: "Read the audit trail.",
-    Permission.BILLING_READ: "Read usage, invoices and budgets.",
+    Permission.BILLING_READ: "Read usage, invoices, payments and budgets.",
     Permission.BILLING_WRITE: "With billing:read, change the budget and the billing details, redeem coupons, and pay.",
     Permission.ORGANIZATION_UPDATE: "Rename the organization, and grant support access to what the token can read.",
     Permission.MEMBERS_WRITE: (

@@ -15,21 +15,23 @@ from tools.manual import (
     feel,
     periodic_jobs,
     rest,
+    roles,
     settings,
 )
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
     "bpmn.md": engine.describe_elements,
+    "camunda7-routes.md": camunda7_routes.describe_routes,
     "cli.md": client.describe_commands,
     "engine-options.md": engine.describe_options,
-    "camunda7-routes.md": camunda7_routes.describe_routes,
     "engine-routes.md": engine_routes.describe_routes,
     "errors.md": errors.describe_errors,
     "feel.md": feel.describe_functions,
     "periodic-jobs.md": periodic_jobs.describe_jobs,
     "rest-api.md": rest.describe_routes,
     "rest-schemas.md": rest.describe_schemas,
+    "roles.md": roles.describe_roles,
     "settings.md": settings.describe_settings,
 }
 
