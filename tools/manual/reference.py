@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from tools.manual import (
+    alerts,
     camunda7_routes,
     changelog,
     charts,
@@ -22,6 +23,7 @@ from tools.manual import (
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
+    "alerts.md": alerts.describe_alerts,
     "bpmn.md": engine.describe_elements,
     "camunda7-routes.md": camunda7_routes.describe_routes,
     "cli.md": client.describe_commands,
