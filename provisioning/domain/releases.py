@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from enum import Enum, auto
+from enum import Enum, auto, unique
 from functools import lru_cache
 from itertools import pairwise
 
@@ -20,58 +20,77 @@ class EngineKind(Enum):
     FORMER = auto()
 
 
+@unique
 class Feature(Enum):
-    """What the control plane may use only from a certain release on. For routes, see the view's contract."""
+    """What the control plane may use only from a certain release on. For routes, see the view's contract.
 
-    REPLICATION = auto()  # several nodes and partitions, and rolling restarts
-    LOG_ARCHIVE = auto()
-    ACTIVITY = auto()  # a node says whether it is in use
-    SLEEP = auto()  # an unused single node dozes and sleeps
-    REST = auto()
-    VIEW = auto()
-    NODE_LIST = auto()  # a token for the view may list the nodes
-    ERASURES = auto()  # also business ids and an adjustable retention
-    LIMITS = auto()  # adjustable limits and paused processes
-    RESOURCES = auto()  # the console can deploy, list and download models
-    ARCHIVE_STATUS = auto()  # a node says whether its archive is current
-    ENCRYPTED_SETTINGS = auto()  # the view's settings are replicated and backed up
-    KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
-    STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
-    MANUAL_STEPS = auto()  # a person can start instances and continue their steps
-    GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
-    MOVES = auto()  # it can be frozen and continued elsewhere, and stops when it has been replaced
-    OUTBOUND_PROXY = auto()
-    CONNECTORS = auto()
-    ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
-    SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
-    CALLER_FILTERS = auto()  # a filter can match an instance by the problems of those that it calls
-    EMPTY_CELL_CONTINUATION = auto()  # a cell without any data can continue from what the other cells know
-    LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
-    LINKED_MODELS = auto()  # it knows what drafts and versions call, and has a quick dry run for the editor
-    CAMUNDA7 = auto()  # it runs the models of Camunda 7, and serves /engine-rest
-    SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
-    IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
-    HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
-    JOB_LIMITS = auto()
-    TASK_QUEUES = auto()  # tasks have comments and drafts, can be postponed, and can be searched by their columns
-    TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
-    CALENDAR_MONTHS = auto()  # it reports a process's performance for a month
-    PERFORMANCE = auto()  # it sums up durations, and sorts and filters instances by them
-    VARIABLE_SEARCH = auto()  # an instance's variables can be searched by name
-    FORM_RULES = auto()  # it checks a submission against its form's rules
-    CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
-    CELLS = auto()  # several cells form one cluster
-    KEPT_EVALUATIONS = auto()  # an erasure by business key can leave the direct evaluations of decisions
-    DISK_EXPANSION = auto()  # it says how full it is, and takes a higher limit for its history while it runs
-    LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
-    REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
-    CHANGE_LOG = auto()  # it logs deployments and changes of settings, and knows where files come from
-    SOURCE_REWINDS = auto()  # a Kafka source can go back to a time, or to the offsets of a restored backup
-    SUSPENSIONS = auto()  # also immediate retries, moved timers, paused job types and limits by the minute
-    LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
-    RESTORE_LOSSES = auto()  # a restore counts all history and events that it could not bring back
-    SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
-    TREE_TIMERS = auto()  # a move takes the timers of a whole tree, and a resumption counts and shifts them
+    Each value is the feature's line in docs/reference/engine-releases.md.
+    """
+
+    REPLICATION = "A cluster can have several nodes and partitions, and restarts its nodes one at a time."
+    LOG_ARCHIVE = "A cluster can archive its log, for point-in-time recovery."
+    ACTIVITY = "A node reports whether it is in use, which the rule for unused free clusters needs."
+    SLEEP = "An unused cluster with a single node can doze and sleep."
+    REST = "Clients can use the engine's REST interface."
+    VIEW = "A cluster has a history and alerts."
+    NODE_LIST = "Teams can list the nodes, and the partitions that they lead."
+    ERASURES = "Teams can erase data and set the history's retention, and instances have a `businessId`."
+    LIMITS = "Teams can change the engine's limits, and pause a process."
+    RESOURCES = "The console can edit, deploy, list and download models."
+    ARCHIVE_STATUS = "A node reports whether its log archive is current."
+    ENCRYPTED_SETTINGS = "A cluster's settings, such as its webhooks and exports, are replicated and backed up."
+    KEPT_HISTORY = (
+        "The history and outside events are replicated and backed up, and any node with a log server can keep them."
+    )
+    STORE_KEY_FILE = "An engine's key for the backup store can be temporary, and reach only its own folder."
+    MANUAL_STEPS = "People can start instances and continue their steps in the console."
+    GROWTH = "A resize can add partitions, and turn a single node into several nodes with replicas."
+    MOVES = "A cluster can move to another region, and can be recovered from a lost region."
+    OUTBOUND_PROXY = "The engine can reach other systems through an outbound proxy."
+    CONNECTORS = "A cluster runs connectors, and keeps their secrets."
+    ALERT_CHANNELS = (
+        "Alerts can go to Slack, Teams and PagerDuty, with links to the console. Webhooks can have secret headers."
+    )
+    SCOPES = "Credentials have scopes, their tokens can be revoked, and the changes that they make are audited."
+    CALLER_FILTERS = (
+        "A problem in a called process shows on its callers, and matches them in filters and with `include_callers`."
+    )
+    EMPTY_CELL_CONTINUATION = "A cell without any data can continue from what the other cells know."
+    LOSS_DETECTION = "A cluster whose majority has lost its data stops, and waits for a person's decision."
+    LINKED_MODELS = (
+        "The editor checks a model at once and links drafts, and a version can be deployed to another cluster."
+    )
+    CAMUNDA7 = "A cluster runs the models of Camunda 7, and serves `/engine-rest`."
+    SETTING_SECRETS = "A secret can be marked as a setting, which connectors do not mask."
+    IDEMPOTENCY_KEYS = "Routes below `view/` read `Idempotency-Key`, and refuse a used key with another request."
+    HTTP_BASIC = "Clients of `/engine-rest` can send a credential's id and secret by HTTP Basic."
+    JOB_LIMITS = "A job type can have a limit."
+    TASK_QUEUES = "Tasks have comments and drafts, can be postponed, and can be searched and sorted by their columns."
+    TASK_SEARCH = "Task lists have filters and columns, and members can get mails about new tasks."
+    CALENDAR_MONTHS = "A process's performance can be shown for a calendar month."
+    PERFORMANCE = "Every process has a performance page, and instances can be sorted and filtered by their duration."
+    VARIABLE_SEARCH = "An instance's variables can be searched by a part of their name."
+    FORM_RULES = "The cluster checks a submitted form against the form's rules, and not only the browser does."
+    CHECKED_VARIABLES = "A batch operation can compute variables with `expressions`, and refuses a stale change."
+    CELLS = "A cluster can have several cells."
+    KEPT_EVALUATIONS = (
+        "An erasure by business key can leave the direct evaluations of decisions, with `keep_evaluations`."
+    )
+    DISK_EXPANSION = "A cluster can expand its disk without a restart, and can grow by itself."
+    LIVE_REVOCATION = "A revocation needs no restart, and a returning node learns of it from the other nodes."
+    REPLICA_REBUILD = "A node with damaged files rebuilds itself from the other nodes."
+    CHANGE_LOG = "A cluster has a change log of deployments and settings, and previews warn of undoing later work."
+    SOURCE_REWINDS = "A Kafka source can go back to a time, or to the offsets of a restored backup."
+    SUSPENSIONS = (
+        "Teams can suspend instances, retry jobs early, move timers, and pause a job type or limit it by the minute."
+    )
+    LOAD_FIGURES = "The page *Speed and load* shows the nodes' load, and names their bottleneck."
+    RESTORE_LOSSES = "A restore counts all history and outside events that it could not bring back."
+    SEALING_KEY_FILE = "A node takes a new master key while it runs, and reports which keys it needs."
+    TREE_TIMERS = (
+        "*Move timer* can take a whole tree of instances, and names the called instances that it leaves out. A "
+        "resumption counts overdue timers, and can shift them."
+    )
 
 
 @dataclass(frozen=True, slots=True)
