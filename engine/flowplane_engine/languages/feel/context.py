@@ -11,6 +11,7 @@ _MAX_NOTES = 10
 _STEPS = 1_000_000
 _SIZE = 10_000_000
 _PATTERN_SECONDS = 0.5
+_DEPTH = 50
 
 
 class Context:
@@ -38,7 +39,7 @@ class Context:
         *,
         steps: int = _STEPS,
         size: int = _SIZE,
-        depth: int = 50,
+        depth: int = _DEPTH,
         pattern_seconds: float = _PATTERN_SECONDS,
     ) -> None:
         self.variables = variables
