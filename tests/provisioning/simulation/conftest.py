@@ -28,6 +28,7 @@ DELETE FROM provisioning_move;
 DELETE FROM provisioning_operation;
 DELETE FROM provisioning_backup;
 DELETE FROM provisioning_cluster;
+DELETE FROM provisioning_keptfigures;
 DELETE FROM provisioning_region WHERE backend = 'simulated';
 """
 

@@ -30,6 +30,7 @@ class NodeFault(StrEnum):
     CRASH_LOOP = auto()
     CUT_OFF = auto()  # it answers Flowplane, but reaches no other node
     HUNG = auto()
+    UNSCHEDULED = auto()  # its zone is lost or full, so its pod gets neither a machine nor an address
 
 
 @dataclass
@@ -57,6 +58,14 @@ class Node:
     is_asleep: bool = False
     is_waking: bool = False
     stored_history_limit_mib: int = 0
+    # The pool of machines that its pod selects, and whether the region lacked that pool when the pod was created.
+    pool: str = ""
+    lacks_pool: bool = False
+    master_key: str = ""
+
+    @property
+    def is_unscheduled(self):
+        return self.is_running and (self.lacks_pool or self.fault is NodeFault.UNSCHEDULED)
 
     @property
     def history_limit_mib(self):
@@ -72,7 +81,7 @@ class Node:
 
     @property
     def responds(self):
-        is_up = self.is_running and not self.is_asleep
+        is_up = self.is_running and not self.is_asleep and not self.lacks_pool
         return is_up and self.stopped_at is None and self.fault in (None, NodeFault.CUT_OFF)
 
     @property
@@ -88,6 +97,7 @@ class Node:
         self.has_crashed = has_crashed
         self.is_asleep = False
         self.is_waking = False
+        self.lacks_pool = False
         self.uploads.clear()
         if self.fault is NodeFault.HUNG:
             self.fault = None
@@ -105,6 +115,14 @@ class Engine:
     """One cluster in one region. `work` has the acknowledged commands of each timeline."""
 
     clock: object
+    # The pools of machines that its region has.
+    pools: set[str] = field(default_factory=set)
+    # What a new pod gets: the settings, the pool and the master key that Flowplane has last written.
+    template: DesiredCluster | None = None
+    template_pool: str = ""
+    master_key: str = ""
+    # The API server refuses Flowplane's requests for its nodes' figures.
+    refuses_proxy: bool = False
     nodes: dict[int, Node] = field(default_factory=dict)
     work: dict[int, set] = field(default_factory=dict)
     # The logs that exist, as (cell, timeline, replicas). A new log needs all its nodes, and afterwards a majority.
@@ -128,6 +146,12 @@ class Engine:
     has_work: bool = False
     wakes: int = 0
 
+    def create_pod(self, node):
+        """Give a node the region's values as its template has them."""
+        node.pool = self.template_pool
+        node.lacks_pool = node.pool not in self.pools
+        node.started_at = self.clock.seconds
+
     def wake(self):
         """Do what a connection does."""
         for node in self.nodes.values():
@@ -135,7 +159,7 @@ class Engine:
                 self.wakes += 1
                 node.is_asleep = False
                 node.is_waking = True
-                node.started_at = self.clock.seconds
+                self.create_pod(node)
                 node.needed_until = self.clock.seconds + MINUTE
                 if self.lacks_room:
                     node.fault = NodeFault.CANNOT_START
@@ -170,6 +194,8 @@ class Engine:
             peers = self._list_log_nodes_seen_by(node_id)
             if len(peers) == node.settings.size.replication_factor:
                 self.logs.add(self._log_of(node_id))
+            if node.responds and supports(node.release, Feature.SEALING_KEY_FILE):
+                node.master_key = self.master_key
             if supports(node.release, Feature.LIVE_REVOCATION):
                 node.revoked_through = max(it.revoked_through for it in (node, *peers))
                 node.revoked_below_version = max(it.revoked_below_version for it in (node, *peers))

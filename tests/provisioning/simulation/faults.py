@@ -28,6 +28,8 @@ def cause(world, fault, node_id=0):
             engine.needed_memory_mib = node.settings.size.memory_mib + 1
         case "disk":
             engine.needed_disk_mib = node.disk_mib + 1
+        case "refused_proxy":
+            engine.refuses_proxy = True
         case "store":
             region.is_store_down = True
         case "fixed_disks":
@@ -49,7 +51,7 @@ def mend_nodes(world):
     """Do what an operator is asked to do: bring the nodes back."""
     world.note("an operator mends the nodes")
     for node in world.engine.nodes.values():
-        if node.fault in (NodeFault.LOST_MACHINE, NodeFault.CANNOT_START):
+        if node.fault in (NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.UNSCHEDULED):
             node.exit(has_crashed=False)
         node.fault = None
 

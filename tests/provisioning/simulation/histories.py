@@ -56,7 +56,7 @@ def run_history(world, seed):
     for _ in range(3):
         if dice.random() < 0.5:
             _disturb_request(judge, dice)
-        elif judge.send_at_rest(_choose_request(world, dice)) is None:
+        elif judge.send_at_rest(choose_request(world, dice)) is None:
             judge.follow_advice(judge.refusal)
         judge.come_to_rest()
         if world.row.deleted_at:
@@ -96,7 +96,7 @@ def run_history_of_sleeper(world, seed):
         if world.engine.lacks_room or dice.random() < 0.5:
             _disturb_request(judge, dice)
         else:
-            judge.send_at_rest(_choose_request(world, dice))
+            judge.send_at_rest(choose_request(world, dice))
         world.run(dice.choice(_PAUSES))
         world.note("the clients return")
         world.has_clients = True
@@ -112,7 +112,7 @@ def run_history_of_sleeper(world, seed):
 
 def _disturb_request(judge, dice):
     world = judge.world
-    judge.send(_choose_request(world, dice))
+    judge.send(choose_request(world, dice))
     for _ in range(dice.randint(1, 3)):
         world.run(dice.choice(_PAUSES))
         event = dice.choice(_DISTURBANCES)
@@ -121,7 +121,7 @@ def _disturb_request(judge, dice):
         elif event == "stop":
             world.stop_flowplane(HOUR)
         else:
-            judge.send(_choose_request(world, dice) if event == "request" else event)
+            judge.send(choose_request(world, dice) if event == "request" else event)
 
 
 def _cause_fault(world, dice):
@@ -129,7 +129,7 @@ def _cause_fault(world, dice):
     faults.cause(world, dice.choice(kinds), dice.randrange(world.row.size.nodes))
 
 
-def _choose_request(world, dice):
+def choose_request(world, dice):
     """Prefer what a person would ask for in the cluster's state."""
     row = world.row
     likely = {

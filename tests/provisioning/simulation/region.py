@@ -6,11 +6,15 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from urllib.parse import parse_qs, urlsplit
 
+from django.conf import settings
+
 from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
-from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeStatus, Transfer
+from provisioning.backends.engine.stores.encryption import derive_key_id
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     Endpoint,
@@ -25,6 +29,7 @@ from provisioning.domain.spec import (
 from provisioning.errors import PortTaken, RegionUnreachable, ResizeFailed
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
 from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.simulation import kubernetes
 from tests.provisioning.simulation.engines import TRANSFER_SECONDS, UNUSED_SECONDS, Engine, Node, NodeFault
 
 _STORE_FAILURE = "The engine cannot reach the backup store. Try again when an operator has checked it."
@@ -49,6 +54,12 @@ class SimulatedRegion(FakeRegion):
     wakes: int = 0
     drift: str = ""
     repairs_asleep: bool = True
+    # The pool of machines that its values select, and the pools that exist.
+    pool: str = "first"
+    pools: set[str] = field(default_factory=lambda: {"first"})
+
+    def read_start_digest(self):
+        return kubernetes.settings_with(self.pool).start_digest
 
     def advance(self):
         for engine in self.engines.values():
@@ -103,11 +114,11 @@ class SimulatedRegion(FakeRegion):
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,
             drift=self.drift,
-            has_outdated_settings=bool(self.drift and self.settings_digest),
             repairs_asleep=self.repairs_asleep,
             can_sleep=self.has_waker,
             wakes_slowly=self.wakes_slowly,
         )
+        observed = self._compare_with_values(observed, engine, desired)
         is_replicated = desired.size.replication_factor > 1
         for_clients = {
             node_id: report
@@ -116,6 +127,27 @@ class SimulatedRegion(FakeRegion):
         }
         observed = summary.with_health(summary.with_reports(observed, desired, reports), desired, for_clients)
         return summary.with_loss(observed, desired, summary.choose_loss(desired, reports))
+
+    def _compare_with_values(self, observed, engine, desired):
+        """Add what the Kubernetes backend makes of earlier values and keys."""
+        pools = {engine.template_pool, *(node.pool for node in engine.nodes.values())}
+        has_earlier_key = engine.master_key != settings.MASTER_KEYS[0]
+        if engine.template is None or (pools == {self.pool} and not has_earlier_key):
+            return observed
+        drift = SEALING_KEYS_DRIFT if has_earlier_key else ""
+        if engine.template_pool != self.pool and not self._awaits_restart(engine, desired):
+            drift = "StatefulSet engine differs"
+        found = kubernetes.KubernetesView(engine, desired, self.pool).observe(drift).report()
+        return replace(
+            observed,
+            drift=observed.drift or found.drift,
+            has_outdated_settings=found.has_outdated_settings,
+            repairs_asleep=found.repairs_asleep,
+        )
+
+    def _awaits_restart(self, engine, desired):
+        staying = (node for node in engine.nodes.values() if node.is_running and node.stopped_at is None)
+        return any(node.settings.digest != desired.digest or node.timeline != desired.data.timeline for node in staying)
 
     def _observe(self, engine, node_id, report, desired):
         node = engine.nodes[node_id]
@@ -134,7 +166,7 @@ class SimulatedRegion(FakeRegion):
         return replace(
             report.add_to(observed),
             running=True,
-            run="" if node.fault is NodeFault.CANNOT_START else f"{node_id}/{node.starts}",
+            run="" if node.fault is NodeFault.CANNOT_START or node.is_unscheduled else f"{node_id}/{node.starts}",
             stopping=node.stopped_at is not None,
             stopping_seconds=0.0 if node.stopped_at is None else self.clock.seconds - node.stopped_at,
             responds=node.responds or report.sleep.is_away,
@@ -160,7 +192,7 @@ class SimulatedRegion(FakeRegion):
 
     def _engine_of(self, desired, fencing_token):
         self._fence(desired.cluster_id, fencing_token)
-        return self.engines.setdefault(desired.cluster_id, Engine(self.clock))
+        return self.engines.setdefault(desired.cluster_id, Engine(self.clock, self.pools))
 
     def start(self, desired, nodes, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
@@ -173,6 +205,9 @@ class SimulatedRegion(FakeRegion):
         elif desired.placement.starts_frozen:
             engine.frozen_for = desired.placement.frozen_for
         engine.work.setdefault(desired.data.timeline, set(self.backups.get(desired.data.source, ())))
+        engine.template = desired
+        engine.template_pool = self.pool
+        engine.master_key = settings.MASTER_KEYS[0]
         for node_id in nodes:
             node = engine.nodes.setdefault(node_id, Node(desired, desired.disk_mib))
             if not node.is_running and node.fault is not NodeFault.START_REFUSED:
@@ -192,11 +227,14 @@ class SimulatedRegion(FakeRegion):
         node.settings = desired
         node.starts += 1
         node.needed_until = self.clock.seconds + UNUSED_SECONDS
-        node.started_at = self.clock.seconds
+        engine.create_pod(node)
         has_left_replicas = is_single and any(replicas > 1 for _, _, replicas in engine.logs)
         is_unreadable = has_left_replicas or engine.has_newer_data(node)
         node.has_crashed = node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or is_unreadable
         node.is_running = not node.has_crashed
+        node.lacks_pool &= node.is_running
+        if node.responds or not node.master_key:
+            node.master_key = engine.master_key
 
     def expand_disks(self, desired, awaited, *, fencing_token):
         if self.refuses_expansions:
@@ -210,15 +248,18 @@ class SimulatedRegion(FakeRegion):
 
     def read_figures(self, cluster_id, node_id, cell=1):
         engine = self.engines[cluster_id]
-        node = engine.nodes[node_id]
-        if not node.responds:
-            return NodeFigures(NodeStatus.NO_RESPONSE)
+        node = engine.nodes.get(node_id)
+        if engine.refuses_proxy:
+            return read_figures(kubernetes.reach_through_proxy(kubernetes.FORBIDDEN))
+        if node is None or not node.responds:
+            return read_figures(self.reach_node(cluster_id, node_id, cell))
         return NodeFigures(
             engine.status_of(node_id),
             data_bytes=engine.needed_disk_mib * 2**20,
             history_bytes=engine.history_mib * 2**20,
             # A node rejects new work at 80 %.
             memory_percent=80 * engine.needed_memory_mib // node.settings.size.memory_mib,
+            sealing_key_ids=[derive_key_id(node.master_key, cluster_id)],
         )
 
     def stop(self, desired, nodes, *, fencing_token):
@@ -230,6 +271,16 @@ class SimulatedRegion(FakeRegion):
     def repair(self, desired, *, fencing_token):
         self._raise("repair", self.faults)
         self.drift = ""
+        engine = self._engine_of(desired, fencing_token)
+        if engine.template is None:
+            return
+        failed = kubernetes.KubernetesView(engine, desired, self.pool).list_failed_nodes()
+        if failed or not self._awaits_restart(engine, desired):
+            engine.template_pool = self.pool
+        if not any(node.is_asleep for node in engine.nodes.values()):
+            engine.master_key = settings.MASTER_KEYS[0]
+        for node_id in failed:
+            self._start_node(engine, engine.nodes[node_id], desired)
 
     def can_wake(self):
         return self.has_waker
@@ -309,7 +360,10 @@ class SimulatedRegion(FakeRegion):
 
     def reach_node(self, cluster_id, node_id, cell=1):
         engine = self.engines.get(cluster_id)
-        return _ManagementPort(engine.nodes.get(node_id) if engine and not self.is_unreachable else None)
+        node = engine.nodes.get(node_id) if engine and not self.is_unreachable else None
+        if node is not None and node.is_unscheduled:
+            return kubernetes.reach_through_proxy(kubernetes.NO_ADDRESS)
+        return _ManagementPort(node)
 
 
 @dataclass

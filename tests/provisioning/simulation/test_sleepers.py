@@ -356,18 +356,17 @@ def test_drift_wakes_a_sleeper_only_if_its_repair_needs_the_node(world, judge, r
 
 def test_a_sleeper_gets_no_settings_that_are_still_on_trial(world, judge):
     run_jobs("region_settings")
-    world.region.settings_digest = "new"
-    world.region.drift = "StatefulSet engine differs"
+    world.region.pool = "second"
     Cluster.objects.update(due_at=database_now())
     run_jobs("region_settings")
 
     world.run(180)
-    assert world.region.drift
+    assert world.engine.template_pool == "first"
     assert "RegionSettingsChanged" in str(world.row.conditions)
 
     run_jobs("region_settings")
     world.run(10)
-    assert (world.region.drift, world.region.wakes) == ("", 0)
+    assert (world.engine.template_pool, world.region.wakes) == ("second", 0)
 
 
 def test_a_repair_that_the_region_refuses_wakes_no_sleeper(world, judge):

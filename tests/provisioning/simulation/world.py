@@ -11,8 +11,9 @@ from provisioning.reconciler import engine_access
 from provisioning.services.cluster import schedules
 from provisioning.services.moves import remains
 from tenants.actor import Actor
+from tests.periodic_jobs import run_jobs
 from tests.provisioning.simulation.clock import DatabaseClock
-from tests.provisioning.simulation.engines import Engine
+from tests.provisioning.simulation.engines import MINUTE, Engine
 
 # Every event takes this long, so that no two rows have the same time.
 TICK_SECONDS = 0.01
@@ -43,6 +44,8 @@ class World:
     # Called with the id of each operation, at the moment at which a worker ends it.
     on_end: Callable = lambda _operation_id: None
     watch_misses_changes: bool = False
+    _jobs: tuple[str, ...] = ()
+    _jobs_due_at: float = 0.0
     _was_serving: bool = False
     _watched: dict = field(default_factory=dict)
     _numbers: count = field(default_factory=count)
@@ -95,6 +98,15 @@ class World:
                     self.on_end(operation_id)
             self._watch()
 
+    def repeat_jobs(self, *names):
+        """Run these periodic jobs now, and from now on once a minute."""
+        self._jobs = names
+        self._run_jobs()
+
+    def _run_jobs(self):
+        self._jobs_due_at = self.clock.seconds + MINUTE
+        run_jobs(*self._jobs)
+
     def stop_flowplane(self, seconds):
         """Let time pass for the engines alone."""
         self.note(f"Flowplane is stopped for {seconds} s")
@@ -131,6 +143,8 @@ class World:
             if backup_at:
                 next_minute = (self.clock.seconds // 60 + 1) * 60
                 yield max(next_minute, self.clock.seconds_at(backup_at)), name, schedules.start_due_backups
+        if self._jobs:
+            yield self._jobs_due_at, "", self._run_jobs
         for region in self.regions.values():
             for engine in region.engines.values():
                 yield from ((at, "", region.advance) for at in engine.list_event_times())
