@@ -208,7 +208,7 @@ def _with_outdated_log_server(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     )
     figures = Case(When(is_asleep=True, then=Subquery(of_release.values("nodes"))), default=F("reading__nodes"))
     running = rows.managed().filter(lifecycle=Lifecycle.RUNNING).annotate(node_figures=figures)
-    return running.filter(node_figures__contains=[{"is_log_server_outdated": True}])
+    return running.filter(Q(node_figures__contains=[{"is_log_server_outdated": True}]))
 
 
 def _explain_log_server(row: Any) -> str:
