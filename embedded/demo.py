@@ -7,12 +7,13 @@ import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from common import demo_link
 from embedded import hints, keyring
 from embedded.errors import SetupError
 from embedded.home import prepare
 from embedded.http_client import UserClient
 from embedded.installing.engine_choice import describe_build
-from embedded.journey import Journey
+from embedded.journey import PROCESS, Journey
 from embedded.machine import Machine, is_being_deleted, lock_home, prepare_machine, running
 from embedded.processes import INTERRUPTED
 from embedded.terminal import Terminal
@@ -47,6 +48,7 @@ def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
             done = True
             _print_results(machine, terminal, journey, counts)
             if not once:
+                _print_link(machine, terminal, journey)
                 terminal.print_line(f"\nServing until Ctrl-C; `{hints.STOP}` stops it from another terminal.")
                 supervisor.wait()
     except KeyboardInterrupt:
@@ -55,6 +57,8 @@ def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
         else:
             terminal.print_line(f"\nStopped. The state is kept, and `{hints.DEMO}` resumes from it.")
         return 0 if done else INTERRUPTED
+    finally:
+        demo_link.withdraw(machine.home.mailbox)
     return 0
 
 
@@ -75,6 +79,13 @@ def _require_all_outcomes(counts: dict[str, Any]) -> None:
     for kind in ("fulfilled", "refused", "payment_retried"):
         if not counts[kind]:
             raise SetupError(f"The orders finished, but none was {kind.replace('_', ' ')}: {counts}.")
+
+
+def _print_link(machine: Machine, terminal: Terminal, journey: Journey) -> None:
+    key = demo_link.issue(machine.home.mailbox, journey.login.email)
+    process = f"/clusters/{journey.login.cluster_id}/view/processes/{PROCESS}"
+    terminal.print_line("\n[bold]Open this link[/bold] to see the running process. It signs you in once:")
+    terminal.print_link(f"  {machine.ports.public_url}/accounts/demo/?key={key}&next={process}")
 
 
 def _print_results(machine: Machine, terminal: Terminal, journey: Journey, counts: dict[str, Any]) -> None:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 ORGANIZATION = "Demo Traders"
 CLUSTER = "orders"
 CHANNEL = "stable"
+PROCESS = "order-fulfilment"
 CREDENTIAL = "order-fulfilment"
 MAIL_SECONDS = 60.0
 CLUSTER_SECONDS = 600.0

@@ -65,6 +65,10 @@ class Terminal:
         """Print a line that may contain Rich markup."""
         self.console.print(text)
 
+    def print_link(self, url: str) -> None:
+        """Print an address in one line, so that a terminal can open it whatever its width."""
+        self.console.print(url, markup=False, soft_wrap=True)
+
     def print_summary(self) -> None:
         """Print each step with its duration, and the total."""
         table = Table(title="Time per step", title_justify="left", box=None, show_header=False)
