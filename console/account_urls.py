@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from django.urls import include, path
+from django.urls import include, path, re_path
 
-from console.views.access import provider_sign_in, sign_in
+from console.views.access import first_visit, provider_sign_in, sign_in
 
 urlpatterns = [
+    # This takes the place of allauth's page with the same address.
+    re_path(r"^confirm-email/(?P<key>[-:\w]+)/$", first_visit.ConfirmAddress.as_view(), name="account_confirm_email"),
     path("", include("allauth.account.urls")),
+    path("demo/", first_visit.demo_sign_in, name="demo_sign_in"),
     path("2fa/", include("allauth.mfa.urls")),
     path("2fa/required/", sign_in.operator_second_factor, name="operator_second_factor"),
     path("2fa/needed/", sign_in.member_second_factor, name="member_second_factor"),

@@ -19,7 +19,7 @@ from console.forms.credentials import ApiCredentialForm, CredentialForm, ExpiryF
 from console.forms.names import name_field
 from console.forms.new_cluster import ClusterForm, CopySource
 from console.forms.people import InvitationForm, OrganizationForm, RoleForm, SessionForm
-from console.forms.sizes import SizeLabel, size_choices, size_label
+from console.forms.sizes import size_choices
 
 __all__ = [
     "ApiCredentialForm",
@@ -41,7 +41,6 @@ __all__ = [
     "RoleForm",
     "ScheduleForm",
     "SessionForm",
-    "SizeLabel",
     "TargetRegionForm",
     "TimeForm",
     "TypedNameForm",
@@ -49,5 +48,4 @@ __all__ = [
     "archive_choices",
     "name_field",
     "size_choices",
-    "size_label",
 ]

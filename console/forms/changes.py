@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 from django import forms
 
 from console.forms.names import MAX_INPUT_LENGTH, name_field
+from console.forms.sizes import SizeWidget
 from console.forms.tags import TagsField
 from console.labels import (
     STAGE_LABELS,
@@ -61,7 +62,13 @@ class ResizeForm(ChoiceForm):
     """The target size of a cluster."""
 
     choice_field = "plan_type"
-    plan_type = forms.ChoiceField(label="Size", widget=forms.RadioSelect)
+    plan_type = forms.ChoiceField(label="Size", widget=SizeWidget)
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        slugs = [slug for slug, _ in self.choices]
+        if slugs and self.initial.get("plan_type") not in slugs:
+            self.initial["plan_type"] = self.fields["plan_type"].initial = slugs[0]
 
     def service_arguments(self) -> dict[str, Any]:
         """Pass the `plan_type` field as the service's `size` argument."""

@@ -7,9 +7,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from django import forms
+from django.core.exceptions import NON_FIELD_ERRORS
 
 from console.forms.names import name_field
-from console.forms.sizes import size_choices
+from console.forms.sizes import SizeWidget, size_choices
 from console.forms.tags import TagsField
 from console.labels import (
     STAGE_LABELS,
@@ -49,13 +50,9 @@ class CopySource:
 class ClusterForm(forms.Form):
     """A new cluster. Choices come from the catalogue, limited to compatible ones when it is a copy."""
 
-    name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
+    name = name_field(placeholder="orders")
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
-    plan_type = forms.ChoiceField(
-        label="Size",
-        widget=forms.RadioSelect,
-        help_text="You can add nodes and partitions later, but not remove partitions or go back to one node.",
-    )
+    plan_type = forms.ChoiceField(label="Size", widget=SizeWidget)
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
     sleeps_when_unused = forms.BooleanField(
@@ -66,6 +63,7 @@ class ClusterForm(forms.Form):
         "alerts about unusual waits come later.",
     )
     tags = TagsField()
+    runs_sample = forms.BooleanField(label="Start with the sample shop", required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
     from_cluster = forms.UUIDField(required=False, widget=forms.HiddenInput)
     as_of = forms.CharField(required=False, widget=forms.HiddenInput)
@@ -79,10 +77,16 @@ class ClusterForm(forms.Form):
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
         if source and source.cluster.required_labels:
             self.fields["region"].help_text = f"The original requires {', '.join(source.cluster.required_labels)}."
-        for name, value in compatible.initial.items():
+        wanted = compatible.initial | dict(self.initial)
+        self.initial = {}
+        for name, value in wanted.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
                 self.initial[name] = value
+
+    def read_values(self) -> dict[str, Any]:
+        """Return the submitted values, or else those that a browser would submit unchanged."""
+        return {field.name: value for field in self if (value := field.value()) is not None}
 
     def to_request(self) -> ClusterRequest:
         """Build the cluster request from validated data."""
@@ -112,10 +116,27 @@ class ClusterForm(forms.Form):
         return self["plan_type"]
 
     @property
+    def options_summary(self) -> str:
+        """What the folded options say."""
+        parts = [self._find_label("stage"), self._find_label("region")]
+        if self["release"].value():
+            parts.append(f"release {str(self['release'].value()).partition('/')[2]}")
+        return ", ".join(filter(None, parts))
+
+    @property
+    def has_option_errors(self) -> bool:
+        """Whether a field among the folded options has an error."""
+        return bool(self.errors.keys() - {"name", "plan_type", NON_FIELD_ERRORS})
+
+    @property
     def lacks_choice(self) -> bool:
         """Whether region, size or release has no available option."""
         names = ("region", "plan_type", "release")
         return not all(getattr(self.fields[name], "choices", ()) for name in names)
+
+    def _find_label(self, name: str) -> str:
+        choices: dict[str, str] = dict(getattr(self.fields[name], "choices", ()))
+        return choices.get(self[name].value() or "", "")
 
     def _set_choices(self, name: str, choices: list[tuple[str, str]]) -> None:
         field = self.fields[name]

@@ -23,7 +23,7 @@ from console import buttons
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
 from console.browsers import browser_name
-from console.forms import SizeLabel
+from console.forms.sizes import SizeWidget
 from console.labels import (
     STAGE_LABELS,
     audited_changes_of,
@@ -45,7 +45,6 @@ from provisioning.domain.steps import declaration_of_step
 from provisioning.errors import TimeNotRestorable
 from provisioning.policy import OtherChange
 from provisioning.selectors import ClusterDetail, OperationDetail
-from provisioning.selectors.costs import SizeOffer, SizeOffers
 from provisioning.selectors.names import load_display_names
 from tenants.actor import Actor
 from tenants.tags import (
@@ -164,12 +163,6 @@ def layout_of(row: Any) -> str:
 
 
 @register.filter
-def offer_for(offers: SizeOffers, size: Any) -> SizeOffer:
-    """Return a size's price, and the limit that it exceeds."""
-    return offers.by_size[size.slug]
-
-
-@register.filter
 def with_links(text: str) -> SafeString:
     """Turn the URLs in plain text into links. E-mail addresses stay text."""
     parts = _URL.split(text)
@@ -182,14 +175,11 @@ def with_links(text: str) -> SafeString:
 def field(context: template.Context, bound: BoundField) -> dict[str, Any]:
     """Render a form field with its label, hint and errors, associated for screen readers."""
     widget = bound.field.widget
-    options = bound if isinstance(widget, forms.RadioSelect) else ()
     return {
         "bound": bound,
         "offers": context.get("size_offers"),
-        "folds_sizes": context.get("folds_sizes"),
-        "sizes": [
-            (option, option.choice_label.size) for option in options if isinstance(option.choice_label, SizeLabel)
-        ],
+        "chooser": context.get("chooser") if isinstance(widget, SizeWidget) else None,
+        "plans_url": context.get("plans_url"),
         "is_hint_repeated": any(str(error.code).startswith("password_") for error in bound.errors.as_data()),
         "is_check": isinstance(widget, forms.CheckboxInput),
         "is_group": isinstance(widget, forms.RadioSelect | forms.CheckboxSelectMultiple),

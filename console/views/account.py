@@ -17,6 +17,7 @@ from billing.services.terms_of_service import accept_for_account
 from common.errors import ControlPlaneError, NotFound
 from console.forms import OrganizationForm, SessionForm
 from console.forms.terms import TermsField
+from console.views.cluster.creation import create_first_cluster
 from console.views.common import call_service, no_store, status_of, user_page
 from console.views.organization import member_limit
 from tenants import auth, selectors, services
@@ -26,6 +27,9 @@ from tenants.roles import Role, permissions_of
 from tenants.services.accounts import end_session
 from tenants.services.address_reuse import find_stand_in
 from tenants.services.invitations import has_earlier_holder
+
+# The button that also creates a cluster, and runs the sample on it.
+RUN_SAMPLE = "run_sample"
 
 
 @require_GET
@@ -45,7 +49,7 @@ def home(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @user_page
 def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Create an organization and switch to it."""
+    """Create an organization and switch to it. A newcomer can get a first cluster with it."""
     if getattr(request.user, "closes_at", None):
         return redirect("console:account_close")
     form = OrganizationForm(request.POST or None)
@@ -63,6 +67,8 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         )
         if organization := call_service(form, create):
             auth.switch_organization(request, organization.pk)
+            if RUN_SAMPLE in request.POST:
+                return create_first_cluster(request, auth.act_in(request, organization.pk), organization.name)
             return redirect("console:clusters")
     invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
     context = {"form": form, "invitations": invitations, "is_first": not selectors.organizations_of(actor)}

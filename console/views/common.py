@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from typing import Any, Concatenate, ParamSpec, TypeVar
+from urllib.parse import urlencode
 
 from django.contrib import messages
 from django.contrib.auth.decorators import login_required
@@ -15,12 +16,15 @@ from django.core.exceptions import NON_FIELD_ERRORS
 from django.forms import BaseForm
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.utils.cache import patch_cache_control
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console.context import VIEW_ACTOR_KEY
+from console.forms.sizes import SizeWidget
+from console.size_chooser import build_chooser
 from console.views.links import follow_link, follow_named
-from provisioning.selectors.costs import SizeOffers, size_offers
+from provisioning.selectors.costs import size_offers
 from provisioning.workflows.calls import Refresh, refreshing
 from tenants.actor import Actor
 from tenants.auth import actor_of, raise_unmet_requirement, take_slot
@@ -160,7 +164,17 @@ def status_of(form: BaseForm) -> int:
     return UNPROCESSABLE if form.is_bound and form.errors else 200
 
 
-def offer_sizes(actor: Actor, form: BaseForm, resized: Any = None) -> SizeOffers | None:
-    """Return the prices and limits for a form's table of sizes, if it has one."""
-    choices = getattr(form.fields.get("plan_type"), "choices", ())
-    return size_offers(actor, [label.size for _, label in choices], resized) if choices else None
+def show_sizes(actor: Actor, form: BaseForm, return_to: str, resized: Any = None, **kept: Any) -> dict[str, Any]:
+    """Return the context for a form's questions about the size, if it has them.
+
+    A reader who leaves to buy a larger plan comes back to the path `return_to`, with the size and the `kept` values.
+    """
+    widget = form.fields["plan_type"].widget if "plan_type" in form.fields else None
+    if not (isinstance(widget, SizeWidget) and widget.sizes):
+        return {}
+    offers = size_offers(actor, widget.sizes, resized)
+    chooser = build_chooser(form["plan_type"], widget.sizes, offers)
+    values = {name: value for name, value in kept.items() if value}
+    back = f"{return_to}?{urlencode({'size': chooser.size.slug, **values})}"
+    plans_url = reverse("console:plan", query={"organization": actor.organization, "next": back})
+    return {"size_offers": offers, "chooser": chooser, "plans_url": plans_url}

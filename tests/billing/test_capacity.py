@@ -7,7 +7,7 @@ from billing.errors import LimitReached
 from billing.models import LimitException, Plan
 from provisioning import services
 from provisioning.former.requests import start_on_new_engine
-from tests.console.pages import page, size_rows, text_of
+from tests.console.pages import page, size_options, text_of
 from tests.operator_site import pages as operator_pages
 from tests.operator_site.conftest import operator, site
 from tests.provisioning.conftest import cluster_request, region
@@ -91,7 +91,7 @@ def test_an_exception_replaces_single_limits_of_one_organization(site, api, brow
     assert [size["slug"] for size in sizes if not size["exceeds_limit"]] == ["micro"]
     form = text_of(browser(alice), page("cluster_new"))
     assert "1 of 3 clusters, 640 MiB of 1 GiB memory used" in form
-    assert size_rows(form)["Small"][0] == "Your plan has too little memory left"
+    assert size_options(form)["640 MiB"][-1] == "Beyond your plan"
     assert "Up to 1 GiB" in text_of(browser(alice), page("organization"))
     shown = operator_pages.page(site, "tenants_organization_change", alice.organization.pk)
     assert "1 of 3 clusters, 640 of 1,024 MiB of memory" in shown

@@ -10,7 +10,7 @@ from provisioning import services
 from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.rows import PRICES, make_price_book
-from tests.console.pages import page, size_rows, text_of
+from tests.console.pages import page, size_options, text_of
 from tests.factories import make_person
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.conftest import cluster_request, region
@@ -64,8 +64,8 @@ def test_whoever_may_create_a_cluster_sees_its_price_in_the_console(browser, bob
         organization=bob.organization, plan_id="free", trial_until=database_now() + timedelta(days=3)
     )
     session = browser(bob)
-    assert size_rows(text_of(session, page("cluster_new")))["Small"][-1] == "€51.20"
-    assert size_rows(text_of(session, page("cluster_resize", orders)))["Small plus"][-1] == "€204.60"
+    assert size_options(text_of(session, page("cluster_new")))["640 MiB"] == ["€51.20"]
+    assert size_options(text_of(session, page("cluster_resize", orders)))["1 GiB"][0].endswith("€204.60")
     preview = session.confirm(page("cluster_resize", orders) + "/plan", {"plan_type": "small-plus", "generation": 1})
     for text in ("€51.20", "€204.60", "10,000 instances a month included, then €0.05 per 1,000", "Your trial"):
         assert text in preview.content.decode()

@@ -38,8 +38,8 @@ def operations(person: Person) -> OrganizationQuerySet[Operation]:
     return Operation.objects.for_organization(person.organization.pk)
 
 
-def size_rows(html: str) -> dict[str, list[str]]:
-    """Return the texts in each row of a page's table of sizes, under the size's name."""
-    (table,) = re.findall(r'<table class="sizes">.*?<tbody>(.*?)</tbody>', html, re.DOTALL)
-    rows = [re.findall(r">([^<\n]+)<", row) for row in table.split("</tr>")[:-1]]
-    return {name: cells for name, *cells in rows}
+def size_options(html: str) -> dict[str, list[str]]:
+    """Return the notes of each option in a page's questions for a size, under the option's title."""
+    chooser = html[html.index('id="size-chooser"') : html.index('id="chosen-size"')]
+    options = [re.findall(r">([^<\n]+)<", label) for label in re.findall(r"<label>.*?</label>", chooser)]
+    return {title: notes for title, *notes in options}

@@ -17,6 +17,32 @@ from tools.screenshots.tour import PASSWORD, BrowserUser, browser
 pytestmark = [pytest.mark.browser, pytest.mark.engine]
 
 
+def test_one_button_leads_to_the_samples_diagram_and_three_answers_to_a_size(stack) -> None:
+    with browser() as context:
+        page = context.pages[0]
+        ada = BrowserUser(page, stack.public_url)
+        checker = PageChecker(ada)
+        ada.sign_up()
+        ada.read_mail()
+        ada.start_with_sample("Lantern Books")
+        cluster_id = page.url.split("/")[4]
+        owner = stack.customer_with(context.cookies())
+        expect(page.locator("#process-counts")).to_contain_text("6 open")
+        checker.check()
+
+        ada.open("/clusters/new")
+        page.get_by_role("radio", name="3 replicas").check()
+        expect(page.locator("#size-summary")).to_have_text("3 replicas, 640 MiB, 3 nodes")
+        page.locator("#memory_mib-4096").press("Space")
+        expect(page.locator("#chosen-size")).to_contain_text("resilient-6-4g")
+        expect(page.locator("#memory_mib-4096")).to_be_focused()
+        expect(page.get_by_role("radio", name="12 nodes")).to_be_disabled()
+        checker.check()
+        assert ada.errors == []
+        assert checker.findings == []
+    owner.delete_cluster(cluster_id)
+
+
 @pytest.mark.timeout(900)
 def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -> None:
     with browser() as context:

@@ -107,7 +107,7 @@ class Journey:
         self.press("Sign up")
         self.page.wait_for_url("**/confirm-email/")
         self.follow_last_mail()
-        self.press("Confirm address")
+        self.press("Only confirm my address")
         self.user.create_organization("Harbour Coffee")
 
     def buy(self):
@@ -128,7 +128,6 @@ class Journey:
         expect(self.page.locator("main")).to_contain_text("Your plan is now Team.")
         self.user.open("/clusters")
         self.user.preview_cluster("tills")
-        self.page.locator("[name=plan_type][value=micro]").check()
         self.user.create_cluster()
         self.market.reconcile()
         with self.page.expect_response("**/view/overview*") as figures:

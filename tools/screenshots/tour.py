@@ -126,12 +126,19 @@ class BrowserUser:
     def confirm(self) -> None:
         """Open the confirmation link and confirm the address, which also signs in."""
         self.page.locator(f"article:has-text('{self.email}') a[href*='/confirm-email/']").first.click()
-        self._press("Confirm address")
+        self._press("Only confirm my address")
+
+    def start_with_sample(self, name: str) -> None:
+        """Open the confirmation link, and press the button that leads to the sample's diagram."""
+        self.page.locator(f"article:has-text('{self.email}') a[href*='/confirm-email/']").first.click()
+        self.page.get_by_label("Organization name").fill(name)
+        self._press("Create cluster and run the sample")
+        expect(self.page.locator("#sample-guide")).to_be_visible(timeout=PHASE_TIMEOUT_MILLISECONDS)
 
     def create_organization(self, name: str) -> None:
         """Create the first organization."""
         self.page.get_by_label("Organization name").fill(name)
-        self._press("Create organization")
+        self._press("Only create the organization")
 
     def preview_cluster(self, name: str) -> None:
         """Fill in the new cluster form and wait for its preview."""
@@ -140,7 +147,9 @@ class BrowserUser:
         expect(self.page.locator("#preview")).to_contain_text("Start the engine")
 
     def create_cluster(self) -> str:
-        """Create the previewed cluster, which opens its overview, and return its id."""
+        """Create the previewed cluster without the sample, which opens its overview, and return its id."""
+        for box in self.page.get_by_label("Start with the sample shop").all():
+            box.uncheck()
         # The button applies only a preview that has arrived.
         expect(self.page.locator("#cluster-form.htmx-request")).to_have_count(0)
         self._press("Create cluster")
@@ -229,6 +238,7 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         ada.confirm()
         ada.create_organization("Harbour Coffee")
         ada.preview_cluster("orders")
+        ada.page.locator("#size > summary").click()
         writer.capture(ada.page, "new-cluster", DESKTOP)
         cluster_id = ada.create_cluster()
         ada.wait_for_phase("healthy")

@@ -10,6 +10,7 @@ from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.views.decorators.http import require_http_methods, require_POST
 
 from console.forms import (
@@ -24,16 +25,15 @@ from console.forms import (
     UpgradeForm,
     archive_choices,
     size_choices,
-    size_label,
 )
 from console.forms.growth import CeilingsForm, DiskForm, disk_choices
 from console.previews import as_shown, show_change
 from console.views.common import (
     call_service,
     has_field_errors,
-    offer_sizes,
     organization_page,
     renew_generation,
+    show_sizes,
     status_of,
 )
 from provisioning import policy, selectors, services
@@ -144,12 +144,18 @@ class ChoicePage(ChangePage):
 
 
 def _sizes(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
-    return size_choices(selectors.sizes_for(detail.row))
+    others = selectors.sizes_for(detail.row)
+    # The questions begin with the present answers.
+    present = [detail.row.size] if others and detail.row.size.is_offered else []
+    return size_choices([*present, *others])
 
 
 def _sizes_on_new_engine(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
-    sizes = () if detail.is_managed else selectors.sizes_on_new_engine(detail.row)
-    return [(row.slug, size_label(row)) for row in sizes]
+    return size_choices(() if detail.is_managed else selectors.sizes_on_new_engine(detail.row))
+
+
+def _present_size(detail: ClusterDetail) -> dict[str, Any]:
+    return {"plan_type": detail.row.size_id}
 
 
 def _releases(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
@@ -188,9 +194,9 @@ def _current_ceilings(detail: ClusterDetail) -> dict[str, Any]:
 CHOICES = {
     "resize": ChoicePage(
         "Resize", "Resize cluster",
-        "Address, credentials, processes and instances are kept. The preview shows whether there is any downtime.",
+        "The cluster keeps its address and data, so only sizes with at least its replicas and partitions are offered.",
         OperationKind.RESIZE, services.resize_cluster,
-        form=ResizeForm, choices=_sizes,
+        form=ResizeForm, choices=_sizes, initial=_present_size,
         empty_message="No other size has this cluster’s replication factor, and at least its partitions and cells.",
     ),
     "expand-disk": ChoicePage(
@@ -249,7 +255,7 @@ CHOICES = {
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
         "starts empty. It counts against your plan again.",
         OperationKind.START_NEW_ENGINE, start_on_new_engine,
-        form=ResizeForm, choices=_sizes_on_new_engine,
+        form=ResizeForm, choices=_sizes_on_new_engine, initial=_present_size,
         empty_message="This cluster is already on the new engine.",
     ),
 }  # fmt: skip
@@ -274,7 +280,7 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             # The overview shows an operation's progress.
             return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    context = {"cluster": detail, "choice": choice, "form": form, "size_offers": offer_sizes(actor, form, detail.row)}
+    context = {"cluster": detail, "choice": choice, "form": form, **show_sizes(actor, form, request.path, detail.row)}
     context |= _preview_context(choice, actor, detail, form)
     return render(request, "console/cluster_choice.html", context, status=status_of(form))
 
@@ -287,7 +293,8 @@ def cluster_choice_preview(request: HttpRequest, actor: Actor, cluster_id: UUID,
     detail, form = _load_form(request, actor, cluster_id, choice)
     form.is_valid()
     context = {"cluster": detail, **_preview_context(choice, actor, detail, form)}
-    return render(request, "console/parts/choice_preview.html", context)
+    context |= show_sizes(actor, form, reverse(f"console:cluster_{choice_name}", args=[cluster_id]), detail.row)
+    return render(request, "console/parts/choice_preview_refresh.html", context)
 
 
 def _load_form(
@@ -296,6 +303,8 @@ def _load_form(
     actor.require(choice.permission)
     detail = selectors.cluster(actor, cluster_id)
     initial = {"generation": detail.row.spec_generation} | choice.initial(detail)
+    if size := request.GET.get("size"):
+        initial["plan_type"] = size
     return detail, choice.form(
         request.POST or None, initial=initial, choices=choice.choices(detail), **choice.form_arguments(actor, detail)
     )

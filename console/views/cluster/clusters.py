@@ -1,4 +1,4 @@
-"""Cluster pages: list, creation, overview with live progress, settings and deletion."""
+"""Cluster pages: list, overview with live progress, settings and deletion."""
 
 from __future__ import annotations
 
@@ -6,26 +6,25 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.urls import reverse
-from django.views.decorators.http import require_GET, require_http_methods, require_POST
+from django.views.decorators.http import require_GET, require_http_methods
 
 from billing.selectors.prices import may_see_prices
 from common.errors import InvalidRequest, NotFound
 from console import buttons
-from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
+from console.forms import ClusterSettingsForm, DeletionForm
 from console.labels import condition_rows
 from console.nodes import node_table
+from console.pending_sample import forget_sample
 from console.previews import as_shown, ask_if_warned, show_change
-from console.views.cluster.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import (
     call_service,
-    offer_sizes,
     organization_page,
     renew_generation,
     status_of,
@@ -34,7 +33,7 @@ from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
 from provisioning.domain.enums import StepKind, StepState
 from provisioning.policy.kinds import SIDE_KINDS
-from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
+from provisioning.selectors import ClusterDetail, OperationDetail, topology
 from provisioning.selectors.costs import cluster_costs
 from provisioning.selectors.quota import cluster_quota
 from provisioning.selectors.sleep_savings import list_sleepers
@@ -44,9 +43,6 @@ from tenants.roles import Permission
 from tenants.tags import (
     build_tag_filters,
 )
-
-if TYPE_CHECKING:
-    from provisioning.models import Operation
 
 # Pages poll often while an operation is in progress, and rarely otherwise.
 ACTIVE_POLL_SECONDS = 1
@@ -90,50 +86,11 @@ def costs(request: HttpRequest, actor: Actor) -> HttpResponse:
     return render(request, "console/parts/cluster_costs.html", context)
 
 
-@require_http_methods(["GET", "POST"])
-@organization_page
-def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Create a cluster. The “Show preview” button provides the preview without JavaScript."""
-    actor.require(Permission.CLUSTERS_WRITE)
-    backup, point = _source_backup(request, actor), None
-    if not backup and (chosen := _source_time(request)):
-        try:
-            point = selectors.point_in_time(actor, *chosen)
-        except ARCHIVE_ERRORS as error:
-            return render_unusable_time(request, actor, *chosen, error)
-    form = _cluster_form(request, actor, backup or point)
-    context: dict[str, Any] = {"form": form, "backup": backup, "point": point}
-    if form.is_valid():
-        create = _creation(actor, form, point)
-        if "foresee" not in request.POST and (operation := call_service(form, as_shown(request, create))):
-            return redirect("console:cluster", operation.cluster_id)
-        context |= show_change(create)
-    sizes = offer_sizes(actor, form)
-    quota = sizes.quota if sizes else cluster_quota(actor)
-    offers = {"size_offers": sizes, "quota": quota, "folds_sizes": not quota.used}
-    return render(request, "console/cluster_new.html", context | offers, status=status_of(form))
-
-
-@require_POST
-@organization_page
-def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Render the creation preview fragment, which is refreshed while the form is filled in."""
-    actor.require(Permission.CLUSTERS_READ)
-    backup, point = _source_backup(request, actor), None
-    if not backup and (chosen := _source_time(request)):
-        try:
-            point = selectors.point_in_time(actor, *chosen)
-        except ARCHIVE_ERRORS as error:
-            return render(request, "console/parts/cluster_preview.html", {"refusal": error.message})
-    form = _cluster_form(request, actor, backup or point)
-    context = {"form": form, **(show_change(_creation(actor, form, point)) if form.is_valid() else {})}
-    return render(request, "console/parts/cluster_preview.html", context)
-
-
 @require_GET
 @organization_page
 def cluster_page(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Show a cluster's overview."""
+    forget_sample(request, cluster_id)
     return render(request, "console/cluster.html", _cluster_context(actor, cluster_id))
 
 
@@ -232,41 +189,6 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
 def _costs_url(actor: Actor, clusters: Sequence[ClusterDetail]) -> str:
     query: dict[str, Any] = {"organization": actor.organization, "of": [detail.row.pk for detail in clusters]}
     return reverse("console:cluster_costs", query=query) if may_see_prices(actor) else ""
-
-
-def _source_backup(request: HttpRequest, actor: Actor) -> BackupDetail | None:
-    """Return the backup to create the cluster from, given in the query string or the submitted form."""
-    backup_id = request.POST.get("from_backup") or request.GET.get("from_backup")
-    if not backup_id:
-        return None
-    try:
-        return selectors.backup(actor, UUID(backup_id))
-    except ValueError as error:
-        raise NotFound("There is no such backup in this organization.") from error
-
-
-def _source_time(request: HttpRequest) -> tuple[UUID, datetime] | None:
-    """Return the cluster to copy and the time, given in the query string or the submitted form."""
-    given = request.POST or request.GET
-    if not given.get("from_cluster"):
-        return None
-    try:
-        cluster_id = UUID(given.get("from_cluster", ""))
-    except ValueError as error:
-        raise NotFound("There is no such cluster in this organization.") from error
-    return cluster_id, read_link_time(given.get("as_of", ""))
-
-
-def _cluster_form(request: HttpRequest, actor: Actor, origin: BackupDetail | PointInTime | None) -> ClusterForm:
-    source = CopySource.of(origin) if origin else None
-    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(actor.organization), source=source)
-
-
-def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> partial[Operation]:
-    arguments: dict[str, Any] = {"actor": actor, "request": form.to_request()}
-    if point is None:
-        return partial(services.create_cluster, **arguments)
-    return partial(services.create_cluster_as_of, source_id=point.source.row.pk, as_of=point.as_of, **arguments)
 
 
 def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:

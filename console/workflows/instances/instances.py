@@ -26,6 +26,7 @@ from console.workflows.instances.steps import read_step
 from console.workflows.instances.timeline import draw_timeline
 from console.workflows.manual_actions.waiting_steps import list_waiting_steps
 from console.workflows.page import Json, ViewPage, read_key, view_page
+from console.workflows.sample_order import SAMPLE_PROCESS, find_first_order
 from console.workflows.values import present_value
 from flowplane_shared.folding import fold
 from provisioning.domain.releases import Feature
@@ -63,7 +64,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
         return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
 
     diagram = read_diagram(page, shown["definition_key"])
-    context = {
+    context: Json = {
         "process": shown,
         "diagram": diagram,
         "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),
@@ -71,6 +72,8 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     }
     if page.is_refresh and not page.shown_list:
         return page.render("process", context)
+    if process_id == SAMPLE_PROCESS and not page.is_refresh:
+        context |= {"is_sample": True, "first_order": find_first_order(page)}
     return _render_list(page, "process", context, form)
 
 

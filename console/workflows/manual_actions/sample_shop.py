@@ -5,29 +5,63 @@ from __future__ import annotations
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
+from django.urls import reverse
 from django.views.decorators.http import require_http_methods
 
-from console.workflows.page import Json, ViewPage, view_page
+from common.errors import ControlPlaneError
+from console.pending_sample import forget_sample, is_sample_pending
+from console.workflows.page import ViewPage, view_page
+from console.workflows.sample_order import find_first_order
+from provisioning import selectors
+from provisioning.domain.enums import Phase
+from provisioning.workflows.calls import Restarting
 from tenants.roles import Permission
-
-# The order that the tutorial takes to its end.
-_FIRST_ORDER = "A-1007"
 
 
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.MODELS_WRITE)
 def sample(page: ViewPage) -> HttpResponse:
-    """Say what the sample has, or add it."""
-    if page.request.method != "POST":
-        shop = page.query("sample")
-        return page.render("sample", {"sample": shop, "order": _find_first_order(page, shop)})
-    lack = (
-        ""
-        if page.change("add_sample")["monitor_id"]
-        else " The sample’s monitor could not be added beside your existing monitors."
-    )
-    messages.success(page.request, f"The sample shop is running. Its problems are there on purpose.{lack}")
-    return redirect("console:view_sample", page.cluster.row.pk)
+    """Say what the sample has, or add it and open its diagram."""
+    if is_sample_pending(page.request, page.cluster.row.pk):
+        return _continue_pending(page)
+    if page.request.method == "POST":
+        return _lead_to(page, _add(page))
+    shop = page.query("sample")
+    return page.render("sample", {"sample": shop, "order": find_first_order(page) if shop["is_present"] else None})
+
+
+def _continue_pending(page: ViewPage) -> HttpResponse:
+    """Show a new cluster's progress, and add the sample once the cluster runs."""
+    cluster = page.cluster
+    if page.request.method == "GET" or cluster.phase is Phase.CREATING:
+        return _show_progress(page)
+    try:
+        target = _add(page)
+    except Restarting:
+        return _show_progress(page)
+    except ControlPlaneError as error:
+        messages.error(page.request, f"The sample was not added. {error.message}")
+        target = reverse("console:cluster", args=[cluster.row.pk])
+    forget_sample(page.request, cluster.row.pk)
+    return _lead_to(page, target)
+
+
+def _show_progress(page: ViewPage) -> HttpResponse:
+    operation_id = page.cluster.current_operation_id
+    operation = selectors.operation(page.actor, operation_id) if operation_id else None
+    return page.render("parts/sample_progress" if page.is_refresh else "sample_pending", {"operation": operation})
+
+
+def _add(page: ViewPage) -> str:
+    """Add the sample, and return the address of its process."""
+    shop = page.change("add_sample")
+    lack = "" if shop["monitor_id"] else " Its monitor could not be added beside your existing monitors."
+    messages.success(page.request, f"The sample shop is running.{lack}")
+    return page.url("process", shop["process_id"])
+
+
+def _lead_to(page: ViewPage, url: str) -> HttpResponse:
+    return HttpResponse(headers={"HX-Redirect": url}) if page.is_refresh else redirect(url)
 
 
 @require_http_methods(["GET", "POST"])
@@ -39,11 +73,3 @@ def sample_remove(page: ViewPage) -> HttpResponse:
     page.change("remove_sample")
     messages.success(page.request, "The sample shop was removed.")
     return redirect("console:cluster", page.cluster.row.pk)
-
-
-def _find_first_order(page: ViewPage, shop: Json) -> Json | None:
-    """Return the order to begin with, while it is running."""
-    if not shop["is_present"]:
-        return None
-    orders = page.query_part("instances", process=shop["process_id"], business_key=_FIRST_ORDER)["items"]
-    return next((it for it in orders if it["state"] == "active"), None)

@@ -21,7 +21,7 @@ def test_signing_up_leads_to_the_mailbox_and_the_link_signs_in(client: WebClient
     assert reverse("console:mailbox") in text
     key = EmailConfirmationHMAC(EmailAddress.objects.get(email="ada@example.com")).key
     link = reverse("account_confirm_email", args=[key])
-    assert "Confirm your e-mail address" in client.get(link).content.decode()
+    assert "Only confirm my address" in client.get(link).content.decode()
     response = client.post(link, follow=True)
     assert response.redirect_chain[-1][0] == reverse("console:organization_new")
     assert "This link is no longer valid" in client.get(link).content.decode()

@@ -13,7 +13,7 @@ from provisioning.models import Cluster, Operation, Release, Size
 from provisioning.selectors import ClusterDetail
 from tests.conftest import WebClient, read_preview_id
 from tests.console.conftest import REGION
-from tests.console.pages import clusters, operations, page, size_rows, text_of
+from tests.console.pages import clusters, operations, page, size_options, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person
 from tests.provisioning.rows import make_healthy, offer_downgrade
@@ -55,8 +55,9 @@ def test_three_nodes_are_resized_to_five_without_downtime(browser: Browser, alic
     request = ClusterRequest("orders", "dev", REGION, "resilient", "stable")
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     session, url = browser(alice), page("cluster_resize", cluster.pk)
-    text = text_of(session, url)
-    assert size_rows(text)["Resilient plus"][1] == "5"
+    text = text_of(session, f"{url}?size=resilient-plus")
+    assert 'name="nodes" value="5" checked' in text
+    assert "No downtime." in text
     assert "Downtime:" not in text
     assert session.confirm(url, {"generation": 1, "plan_type": "resilient-plus", "accept": "yes"}).status_code == 302
     cluster.refresh_from_db()
@@ -110,8 +111,8 @@ def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, 
 
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:
     session, url = browser(alice), page("cluster_resize", healthy.pk)
-    text = text_of(session, url)
-    assert size_rows(text)["Small plus"][1:3] == ["1", "1"]
+    assert "1 GiB" in size_options(text_of(session, url))
+    text = session.post(f"{url}/plan", {"generation": 1, "replication_factor": 1, "memory_mib": 1024, "nodes": 1}).text
     assert "Resize the cluster to its previous size" in text
     session.confirm(url, {"generation": 1, "plan_type": "small-plus"})
     assert clusters(alice).get().size_id == "small-plus"

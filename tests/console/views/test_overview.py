@@ -19,7 +19,7 @@ from tenants.roles import Role
 from tests.billing.rows import backdate, make_price_book, make_span
 from tests.closing.steps import read_download
 from tests.console.conftest import REGION
-from tests.console.pages import clusters, page, size_rows, text_of
+from tests.console.pages import clusters, page, size_options, text_of
 from tests.factories import make_person
 from tests.provisioning.rows import make_healthy
 
@@ -36,12 +36,11 @@ def test_the_quota_is_shown_before_the_form_is_sent(browser, alice, orders):
     assert "0 of 1 cluster used" in text_of(session, page("cluster_new"))
 
 
-def test_sizes_are_a_table_of_figures(browser, alice):
-    rows = size_rows(text_of(browser(alice), page("cluster_new")))
-    assert rows["Resilient plus"][:3] == ["Keeps running if a node fails", "5", "3"]
-    assert rows["Small"][:3] == ["Stops while a node restarts", "1", "1"]
-    assert (rows["Micro"][5], rows["Small"][5]) == ("0.1", "0.2")
-    assert "26,000" in rows["Small"]
+def test_the_chosen_size_is_shown_with_its_figures(browser, alice):
+    text = text_of(browser(alice), page("cluster_new") + "?size=small")
+    assert size_options(text)["3 replicas"] == ["Keeps running if a node fails"]
+    assert size_options(text)["1 replica"] == ["Stops while a node restarts"]
+    assert "1 GiB of disk and a CPU share of 0.2. About 26,000 instances" in text
 
 
 def test_a_healthy_cluster_shows_its_layout_and_no_conditions(browser, alice, orders):

@@ -8,7 +8,7 @@ from django.db.models import F
 
 from embedded.http_client import wait_for
 from provisioning import selectors
-from provisioning.models import Operation
+from provisioning.models import Cluster, Operation
 from tests.console.pages import page, text_of
 from tests.factories import unique
 from tests.provisioning.rows import make_healthy
@@ -19,13 +19,6 @@ __all__ = ["view_engine"]
 
 def main_links(html):
     return {title: url for url, title in re.findall(r'class="button main"[^>]*href="([^"]+)"[^>]*>([^<]+)', html)}
-
-
-def test_only_the_first_form_folds_its_sizes(browser, alice, form_data):
-    user = browser(alice)
-    assert "Compare all" in text_of(user, page("cluster_new"))
-    user.confirm(page("cluster_new"), form_data)
-    assert "Compare all" not in text_of(user, page("cluster_new"))
 
 
 def test_a_queued_creation_claims_no_progress(browser, alice, orders):
@@ -64,3 +57,19 @@ def test_a_search_finds_variables_beyond_the_first_page(browser, alice, orders, 
     assert re.findall(r'<li data-name="(\w+)"', text_of(user, f"{url}?search=über")) == ["zurÜbergabe"]
     assert "?search=item&amp;variables=" in text_of(user, f"{url}?search=item")
     assert "No variable has “%”" in text_of(user, f"{url}?search=%25")
+
+
+@pytest.mark.product
+@pytest.mark.engine
+def test_the_wait_ends_on_the_samples_diagram(browser, alice, form_data, view_engine):
+    session = browser(alice)
+    url = session.confirm(page("cluster_new"), form_data | {"runs_sample": "on"}).url
+    view_engine.serve(make_healthy(Cluster.objects.get(name="payments")))
+
+    target = wait_for(
+        lambda: session.post(url, headers={"HX-Request": "true"}).get("HX-Redirect"), seconds=60, what="The sample"
+    )
+
+    text = text_of(session, target)
+    assert "1 dot = 1 token" in text
+    assert "Open order A-1007" in text
