@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from django.urls import reverse
+from django.utils.html import format_html_join
 from django.utils.safestring import SafeString
 
 from provisioning.admin.operator_alerts import Section
@@ -67,8 +68,9 @@ def _rank(state: JobState) -> tuple[bool, bool, str]:
 def _describe(state: JobState, *, is_stale: bool) -> JobRow:
     job = state.job
     record = state.record or JobRecord(active_at=0)
-    if state.problem:
-        status = badge(_PROBLEM_TITLES[state.problem], "bad" if state.problem.stops_job else "warning")
+    if state.problems:
+        badges = [(badge(_PROBLEM_TITLES[it], "bad" if it.stops_job else "warning"),) for it in state.problems]
+        status = format_html_join(" ", "{}", badges)
     elif is_stale and not job.may_run_on_stale_database:
         status = badge("Paused: the database is stale", "warning")
     elif record.failures:

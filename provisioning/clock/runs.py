@@ -86,6 +86,11 @@ class Run:
             self._reporter.record_activity(self.job, is_success=is_success)
         return ending
 
+    @property
+    def job_name(self) -> str:
+        """The name by which an operator searches the log."""
+        return self.job.name
+
     def checkpoint(self) -> None:
         """Restart the time limit. Raises `RunStopped`."""
         if self._must_stop:
@@ -135,6 +140,7 @@ class Run:
         if seconds is None:
             self.record_outcome(records.BACKLOG, None)
         elif seconds >= self.job.max_wait.total_seconds():
+            logger.warning("the periodic job %s has found the same work due for %.0f s", self.job.name, seconds)
             self.record_outcome(records.BACKLOG, WORK_NOT_DONE)
 
     def _require_usable_database(self) -> None:

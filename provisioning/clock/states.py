@@ -18,7 +18,7 @@ MAX_SILENCE = timedelta(minutes=2)
 
 
 class Problem(StrEnum):
-    """Why a job needs an operator. Of several problems, a job shows only the gravest."""
+    """Why a job needs an operator."""
 
     OVERDUE = "overdue"
     HUNG = "hung"
@@ -34,11 +34,16 @@ class Problem(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class JobState:
-    """A job with its record, which is None until a clock process has reported on the job."""
+    """A job with its problems, the gravest first. It has no record until a clock process has reported on it."""
 
     job: PeriodicJob
     record: JobRecord | None
-    problem: Problem | None
+    problems: list[Problem]
+
+    @property
+    def problem(self) -> Problem | None:
+        """The gravest problem, which is the one that the metrics name."""
+        return next(iter(self.problems), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,33 +69,26 @@ def load_job_states() -> JobStates:
     states = []
     for job in PERIODIC_JOBS:
         if row is None or job.name not in row.figures:
-            states.append(JobState(job, None, Problem.OVERDUE))
+            states.append(JobState(job, None, [Problem.OVERDUE]))
             continue
         record = JobRecord.from_json(row.figures[job.name])
-        problem = Problem.OVERDUE if is_clock_silent else _find_problem(job, record, now.timestamp())
-        states.append(JobState(job, record, problem))
+        problems = [Problem.OVERDUE] if is_clock_silent else _list_problems(job, record, now.timestamp())
+        states.append(JobState(job, record, problems))
     return JobStates(states, now.timestamp(), is_clock_silent)
 
 
 def list_failed_rows(record: JobRecord) -> dict[str, Failure]:
-    """Return the lasting failures of single rows, by subject."""
-    return {
-        subject: failure
-        for subject, failure in record.failures.items()
-        if failure.is_lasting and subject not in records.JOB_SUBJECTS
-    }
+    """Return the failures of single rows, by subject."""
+    return {subject: failure for subject, failure in record.failures.items() if subject not in records.JOB_SUBJECTS}
 
 
-def _find_problem(job: PeriodicJob, record: JobRecord, now: float) -> Problem | None:
+def _list_problems(job: PeriodicJob, record: JobRecord, now: float) -> list[Problem]:
     lasting = {subject for subject, failure in record.failures.items() if failure.is_lasting}
-    if records.TIME_LIMIT in lasting:
-        return Problem.HUNG
-    if now - record.active_at > (job.interval + job.time_limit + MAX_SILENCE).total_seconds():
-        return Problem.OVERDUE
-    if records.LOOK_FOR_WORK in lasting or records.RUN in lasting:
-        return Problem.FAILING
-    if list_failed_rows(record):
-        return Problem.ROWS_FAILING
-    if records.BACKLOG in lasting:
-        return Problem.WORK_WAITING
-    return None
+    applies = {
+        Problem.HUNG: records.TIME_LIMIT in lasting,
+        Problem.OVERDUE: now - record.active_at > (job.interval + job.time_limit + MAX_SILENCE).total_seconds(),
+        Problem.FAILING: records.LOOK_FOR_WORK in lasting or records.RUN in lasting,
+        Problem.ROWS_FAILING: not lasting.isdisjoint(list_failed_rows(record)),
+        Problem.WORK_WAITING: records.BACKLOG in lasting,
+    }
+    return [problem for problem, is_so in applies.items() if is_so]

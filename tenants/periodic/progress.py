@@ -27,6 +27,10 @@ class RunStopped(BaseException):
 class Observer(Protocol):
     """The clock process's side of a run."""
 
+    @property
+    def job_name(self) -> str:
+        """The name by which an operator searches the log."""
+
     def checkpoint(self) -> None:
         """Note that the run is making progress. Raises `RunStopped`."""
 
@@ -66,15 +70,17 @@ def isolating(row: Model) -> Iterator[Outcome]:
     """
     checkpoint()
     subject = f"{row._meta.verbose_name} {row.pk}"
+    observer = current_observer.get()
     outcome = Outcome()
     try:
         yield outcome
     except Exception as error:
         if is_unavailable(error):
             raise
-        log_failure(f"the work on {subject}", error, {f"{row._meta.model_name}_id": row.pk})
+        work = f"the work of the periodic job {observer.job_name}" if observer else "the work"
+        log_failure(f"{work} on {subject}", error, {f"{row._meta.model_name}_id": row.pk})
         outcome.error = error
-    if observer := current_observer.get():
+    if observer:
         observer.record_outcome(subject, code_of(outcome.error) if outcome.error else None)
 
 

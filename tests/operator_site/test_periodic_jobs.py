@@ -60,6 +60,16 @@ def test_a_lasting_failure_shows_everywhere(site, subject, problem, title, is_re
     assert f'flowplane_periodic_job_problem{{name="inventory",problem="{problem}"}} 1.0' in site.get("/metrics").text
 
 
+def test_a_failing_row_does_not_hide_that_work_is_waiting(site):
+    report_working_jobs()
+
+    fail_twice("inventory", "region north", "KeyError")
+    fail_twice("inventory", records.BACKLOG, "work_not_done")
+
+    assert "Failing for some rows" in row_of(site, "inventory")
+    assert "Work is waiting" in row_of(site, "inventory")
+
+
 def test_the_page_says_which_jobs_wait_while_the_database_is_stale(site):
     report_working_jobs()
     Installation.objects.update_or_create(pk=1, defaults={"stale_since": Now()})

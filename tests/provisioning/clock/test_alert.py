@@ -193,6 +193,16 @@ def test_a_success_in_another_process_ends_the_alert(start_clock):
     assert read_problem("invoices") is None
 
 
+def test_a_rows_failure_is_logged_under_the_jobs_name(start_clock, caplog):
+    def fail():
+        with isolating(Region(pk="north")):
+            raise Temporary("The store is down.")
+
+    start_clock(CHECK, doing(JOBS["store_usage"], fail))
+
+    assert "the periodic job store_usage on region north failed" in caplog.text
+
+
 def test_the_record_of_many_failing_rows_is_bounded(start_clock):
     def fail_for_all():
         for number in range(3 * records.MAX_FAILED_ROWS):

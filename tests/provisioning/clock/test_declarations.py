@@ -36,7 +36,7 @@ def test_each_job_has_a_name_of_its_own_and_times_in_whole_seconds():
         assert re.fullmatch("[a-z_]+", job.name)
         assert job.interval >= timedelta(seconds=1)
         assert job.interval.microseconds == 0
-        assert job.time_limit >= timedelta(minutes=2), "a statement may take that long"
+        assert job.time_limit >= timedelta(minutes=2), f"{job.name} needs at least 2 min, as a statement may take"
 
 
 @pytest.mark.usefixtures("fake_local_region")
