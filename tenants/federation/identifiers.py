@@ -7,8 +7,9 @@ from collections.abc import Iterable
 
 # A UUID or a hash, a user's id at Okta, and bytes in Base64. These are ids even where they also serve as user names.
 _GENERATED = re.compile(r"\{?[0-9a-f-]{24,}\}?|00u[0-9a-z]{17}|[0-9a-z+/_-]{20,}==?", re.IGNORECASE)
-# Such as “4711”, “E4711”, “EMP4711” or “user-7”. Other letters may be a name, as in “js1985” and “jsmith_2”.
-_NUMBER = re.compile(r"(?:[a-z]|emp|employee|id|user)?[-_]?\d+", re.IGNORECASE)
+# Such as “4711”, “E4711”, “EMP4711” or “user-7”. Other letters may be a name, as in “js1985” and “jsmith_2”. So may one
+# letter before a small number or a year, as in “j2” and “j1985”.
+_NUMBER = re.compile(r"(?:emp|employee|id|user)?[-_]?\d+|[a-z][-_]?(?!(?:19|20)\d\d$)\d{4,}", re.IGNORECASE)
 # Random text changes to a capital, or between letters and digits, more often than a name does.
 _TOKEN = re.compile(r"[0-9A-Za-z+/_-]{16,}")
 _CHANGE = re.compile(r"[a-z](?=[A-Z])|[A-Za-z](?=\d)|\d(?=[A-Za-z])")

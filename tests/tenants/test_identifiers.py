@@ -23,6 +23,8 @@ def test_an_address_or_a_user_name_is_a_name_whatever_the_protocol_declares(iden
         "jsmith",
         "jsmith1985",
         "js1985",
+        "j2",
+        "j1985",
         "jsmith_2",
         "smith-2",
         "o'neil.pat",
