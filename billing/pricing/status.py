@@ -180,7 +180,8 @@ class AccountStatus:
             return f"{remedy} lifts the suspension within a minute. New clusters can then be created from the backups."
         if self.has_indebted_owner:
             return f"{remedy} ends only what follows from this organization’s own debt."
-        return f"{remedy} lifts that within a minute."
+        measure = "suspension" if self.state is AccountState.SUSPENDED else "restriction"
+        return f"{remedy} lifts the {measure} within a minute."
 
 
 def name_support(support_email: str) -> str:

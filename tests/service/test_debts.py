@@ -126,7 +126,7 @@ def test_a_debtor_raises_no_cost_here_or_in_its_other_organizations(market, ada,
 @slow
 def test_payment_lifts_the_suspension_within_a_minute_without_any_event(market, ada, orders, browser):
     market.run_until(ada, "suspended")
-    assert "Paying the overdue invoices lifts that" in text_of(browser(ada), "/clusters")
+    assert "Paying the overdue invoices lifts the suspension" in text_of(browser(ada), "/clusters")
 
     for _ in query_unpaid().filter(receivable__restricted_from__lte=Now()):
         market.pay_oldest(ada)
@@ -364,13 +364,13 @@ def test_a_restored_database_purges_nothing_before_the_provider_and_a_new_notice
 @slow
 def test_nothing_promises_a_return_once_the_purge_has_begun(market, ada, orders, browser):
     market.run_until(ada, "closing")
-    assert "Paying the overdue invoices lifts that" in text_of(browser(ada), "/payment")
+    assert "Paying the overdue invoices lifts the suspension" in text_of(browser(ada), "/payment")
 
     market.run_until(ada, "closed")
 
     text = text_of(browser(ada), "/payment")
     assert "Paying does not bring the data back" in text
-    assert "lifts that" not in text
+    assert "lifts the suspension" not in text
     pay_by_new_card(market, ada)
     market.tick(600)
     assert not SanctionCase.objects.exists()

@@ -7,7 +7,7 @@ import pytest
 from django.core import mail as django_mail
 from django.utils.html import strip_tags
 
-from billing.models import ServiceRules
+from billing.models import Seller, ServiceRules
 from billing.selectors.balances import query_unpaid
 from billing.services.collecting.payment_mails import queue_payment_mails
 from provisioning.models import SanctionCase
@@ -80,6 +80,14 @@ def test_each_stage_is_told_alike_everywhere(market, ada, status_of, browser):
     assert "write to help@engines.example" in mails[-1].body + mails[-2].body
 
 
+def test_a_reminder_says_how_to_pay_by_transfer(market, ada):
+    Seller.objects.update(iban="DE89370400440532013000")
+    market.run_until(ada, "announced")
+
+    (reminder,) = [it for it in django_mail.outbox if "unless it pays" in it.subject and ada.user.email in it.to]
+    assert "IBAN DE89 3704 0044 0532 0130 00 with the reference" in reminder.body
+
+
 def test_a_mail_that_waits_in_the_queue_tells_the_state_in_which_it_is_sent(market, ada):
     market.run_until(ada, "warned")
     queue_reminders()
@@ -88,7 +96,7 @@ def test_a_mail_that_waits_in_the_queue_tells_the_state_in_which_it_is_sent(mark
     bodies = [it.body for it in send_queued(market) if "nvoice" in it.subject]
 
     assert ["is suspended by an operator" in it for it in bodies] == [True, True]
-    assert not any("lifts that" in it for it in bodies)
+    assert not any("lifts the suspension" in it for it in bodies)
 
 
 def test_a_notice_is_dropped_if_its_debt_is_paid_while_it_waits(market, ada, status_of):

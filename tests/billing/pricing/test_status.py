@@ -32,4 +32,4 @@ def test_paying_promises_neither_deleted_clusters_nor_the_end_of_another_organiz
     both = AccountStatus(AccountState.RESTRICTED, Debt.OVERDUE_INVOICE, steps, has_indebted_owner=True).message
     assert both.startswith("An invoice is overdue. Another organization of the same owner has an unpaid invoice.")
     assert "5 March 2041" in both
-    assert "lifts that" not in deleted + both
+    assert "lifts the restriction" not in deleted + both

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 from uuid import UUID
 
 from django.conf import settings
+from stdnum import iban
 
 from billing.models import Invoice, ServiceRules
 from billing.pricing.money import format_money
@@ -114,10 +115,14 @@ def _describe_debt(case: SanctionCase, rules: ServiceRules) -> mail.MailTopic | 
     unpaid = query_unpaid().filter(organization=key).order_by("due_on")
     details = {
         "case": case,
-        "unpaid": [(row, format_money(row.balance, row.currency)) for row in unpaid],
+        "unpaid": [(row, format_money(row.balance, row.currency), _format_iban(row)) for row in unpaid],
         "drafts": Invoice.objects.for_organization(key).filter(WAITS_FOR_BUYER).order_by("month"),
     }
     return mail.MailTopic(case.organization.name, f"/payment?organization={key}", details, account_of=key)
+
+
+def _format_iban(invoice: Invoice) -> str:
+    return str(iban.format(invoice.seller.get("iban", "")))
 
 
 def _find_organization(queued: OutgoingMail) -> mail.MailTopic | None:
