@@ -13,16 +13,17 @@ from typing import TYPE_CHECKING, Any, Final, Self
 
 from flowplane_engine.support.timeouts import expire_unless_stalled
 
-# nats-py needs aiohttp for websockets only. Not loading it saves 10 MB in every node.
-_has_aiohttp = "aiohttp" in sys.modules
-if not _has_aiohttp:
-    sys.modules["aiohttp"] = None  # type: ignore[assignment] # the import fails as if it were not installed
+# nats-py works without these modules. It needs aiohttp for websockets, and importlib.metadata to tell the log server
+# its own version. Not loading them saves about 11 MB in every node.
+_spared = {"aiohttp", "importlib.metadata"} - sys.modules.keys()
+for _name in _spared:
+    sys.modules[_name] = None  # type: ignore[assignment] # the import fails as if it were not installed
 try:
     from nats.aio.client import Client
     from nats.errors import Error as NatsError
 finally:
-    if not _has_aiohttp:
-        del sys.modules["aiohttp"]
+    for _name in _spared:
+        del sys.modules[_name]
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
