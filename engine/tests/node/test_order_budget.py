@@ -13,8 +13,8 @@ from tools.bench.engine_inside.calls.counts import KINDS, count_order, running_c
 BUDGETS = {
     "grpc-plain": (1422, 4),
     "grpc-message": (1864, 5),
-    "rest-plain": (2143, 7),
-    "rest-message": (2623, 8),
+    "rest-plain": (2131, 7),
+    "rest-message": (2611, 8),
 }
 # The shortest order has four requests, so one more call for each request is too much.
 SPARE_CALLS = 3

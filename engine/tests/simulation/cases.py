@@ -6,8 +6,10 @@ from functools import cache
 
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.errors import Overloaded, Unavailable
-from flowplane_engine.node.gateway.grpc_messages import InstanceStart, JobCompletion, MessagePublication, Signal
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.deployments import Deployment
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication, Signal
+from flowplane_engine.node.gateway.grpc_messages.instances import InstanceStart
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobCompletion
 from flowplane_engine.protocol.refusals import Refused
 from tests.languages.bpmn import build as b
 from tests.simulation.cluster import MAX_STEPS
@@ -149,5 +151,5 @@ def _write_model(kind):
 async def deploy(cluster, kinds):
     if "called" in kinds:
         kinds = {*kinds, "wait"}
-    resources = [gateway.Resource(name=f"{kind}.bpmn", content=_write_model(kind)) for kind in sorted(kinds)]
-    await cluster.cells[1].call("DeployResource", gateway.DeployResourceRequest(resources=resources))
+    files = [(f"{kind}.bpmn", _write_model(kind)) for kind in sorted(kinds)]
+    await cluster.cells[1].call("DeployResource", Deployment(files))

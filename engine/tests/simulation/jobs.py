@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from math import inf
 
 from flowplane_engine.core.records.requests import JobAmount
-from flowplane_engine.node.gateway.grpc_messages import JobCompletion
+from flowplane_engine.node.gateway.grpc_messages.activations import JobPoll
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobCompletion
 from flowplane_engine.node.gateway.own_protocol import NewJobLimit
-from flowplane_engine.node.gateway.protocol import gateway
 from tests.simulation.cases import REFUSALS, make_start
 
 TIMEOUT_MS = 4000
@@ -46,9 +46,7 @@ async def add_jobs(cluster, partition, count):
 
 
 async def take_jobs(cell, wait_ms=-1, timeout_ms=TIMEOUT_MS):
-    request = gateway.ActivateJobsRequest(
-        type="job", worker="worker", timeout=timeout_ms, maxJobsToActivate=100, requestTimeout=wait_ms
-    )
+    request = JobPoll("job", "worker", timeout_ms, limit=100, wait_ms=wait_ms)
 
     async def poll():
         return [job async for response in cell.commands.activate_jobs(request) for job in response.jobs]

@@ -7,8 +7,9 @@ import pytest
 from flowplane_engine.core.waits import backlogs
 from flowplane_engine.node.gateway.calls.jobs import throw_error
 from flowplane_engine.node.gateway.execution import run_on
-from flowplane_engine.node.gateway.grpc_messages import JobError, MessagePublication
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.deployments import Deployment
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobError
 from tests.core.partitions import key_at
 from tests.core.waits.races import A, model
 from tests.languages.bpmn import build as b
@@ -27,8 +28,7 @@ def small_portions(monkeypatch):
 
 
 async def prepare(cluster, count):
-    resource = gateway.Resource(name="model.bpmn", content=MODEL)
-    await cluster.cells[1].call("DeployResource", gateway.DeployResourceRequest(resources=[resource]))
+    await cluster.cells[1].call("DeployResource", Deployment([("model.bpmn", MODEL)]))
     await asyncio.sleep(5)
     for _ in range(count):
         message = MessagePublication("A", KEY, ttl_ms=600_000)

@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 from flowplane_engine.core.partitioning import partition_of_message
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.deployments import Deployment
 from tests.core.waits.races import DEADLINE, model, race
 from tests.languages.bpmn import build as b
 from tests.simulation import faults
@@ -86,8 +86,7 @@ def test_a_single_node_makes_up_for_its_outage(fault):
     async def scenario(cluster):
         cell = cluster.cells[1]
         file = model(b.catch("pause", DEADLINE), b.catch("rest", DEADLINE), *race("one", b.message("paid", "=id")))
-        resources = [gateway.Resource(name="model.bpmn", content=file)]
-        await cell.call("DeployResource", gateway.DeployResourceRequest(resources=resources))
+        await cell.call("DeployResource", Deployment([("model.bpmn", file)]))
         await start(cluster, 1, "process", 0)
         await send(cell, "paid")
         for _ in fault(cluster, cell):

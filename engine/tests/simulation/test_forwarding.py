@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 from flowplane_engine.node.gateway.calls.events import publish_message
-from flowplane_engine.node.gateway.grpc_messages import MessagePublication
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication
 from flowplane_engine.node.gateway.leaders import Leaders
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from tests.core.partitions import key_at

@@ -10,8 +10,10 @@ from flowplane_engine.node.gateway.calls.decisions import evaluate_decision
 from flowplane_engine.node.gateway.calls.events import publish_message
 from flowplane_engine.node.gateway.calls.starts import create_instance
 from flowplane_engine.node.gateway.commands import Commands
-from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation, InstanceStart, MessagePublication
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.activations import JobPoll
+from flowplane_engine.node.gateway.grpc_messages.decisions import DecisionEvaluation
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication
+from flowplane_engine.node.gateway.grpc_messages.instances import InstanceStart
 from flowplane_engine.node.partitions import view_lag
 from flowplane_engine.node.partitions.backpressure import Backpressure
 from flowplane_engine.node.view_host import start_throttle
@@ -100,7 +102,7 @@ def test_decisions_and_polls_wait_until_the_view_has_caught_up(name):
         throttle.find_lag_seconds = lambda: lags.pop(0) if lags else 0
         commands = serve(throttle, lags.copy)
         if name == "ActivateJobs":
-            return await anext(commands.activate_jobs(gateway.ActivateJobsRequest()))
+            return await anext(commands.activate_jobs(JobPoll()))
         return await commands.run(evaluate_decision, DecisionEvaluation())
 
     assert asyncio.run(call()) == []

@@ -12,10 +12,10 @@ from flowplane_engine.protocol.camunda7.definitions import decode_xml
 from flowplane_engine.protocol.camunda7.names import read_id
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
-    from flowplane_engine.support.replies import Reply
 
 # The release of Camunda 7 whose API this follows.
 API_VERSION: Final = "7.24.0"
@@ -30,13 +30,13 @@ class _DecisionBody(Body):
 
 
 @route("GET", "/version", scopes=(Scope.CREDENTIAL,))
-async def _get_version(_request: Camunda7Request) -> Json:
-    return {"version": API_VERSION}
+def _get_version(_request: Camunda7Request) -> Reply[Json]:
+    return Reply(None, {"version": API_VERSION})
 
 
 @route("GET", "/engine", scopes=(Scope.CREDENTIAL,))
-async def _list_engines(_request: Camunda7Request) -> list[Json]:
-    return [{"name": "default"}]
+def _list_engines(_request: Camunda7Request) -> Reply[list[Json]]:
+    return Reply(None, [{"name": "default"}])
 
 
 @route("GET", "/decision-definition/key/{name}/xml", since=FIRST_APPLICATIONS)

@@ -11,9 +11,9 @@ from flowplane_engine.node.camunda7.request import Camunda7Request, make_router
 from flowplane_engine.node.gateway.calls.definitions import get_process_xml
 from flowplane_engine.node.gateway.calls.deletions import delete_deployment, delete_resource
 from flowplane_engine.node.gateway.calls.instances import cancel_instance
-from flowplane_engine.node.gateway.grpc_messages import InstanceCancellation
+from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
+from flowplane_engine.node.gateway.grpc_messages.instances import InstanceCancellation
 from flowplane_engine.node.gateway.own_protocol import DeploymentRemoval, Lookup
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.protocol.camunda7.names import ROOTS_PATH
@@ -51,7 +51,7 @@ async def _delete_definition(request: Camunda7Request) -> None:
     await request.call(get_process_xml, Lookup(request.key))
 
     async def delete() -> list[int]:
-        await request.call(delete_resource, gateway.DeleteResourceRequest(resourceKey=request.key))
+        await request.call(delete_resource, ResourceDeletion(request.key))
         return [request.key]
 
     await _delete(request, [request.key], delete)
@@ -73,7 +73,7 @@ async def _delete(request: Camunda7Request, versions: list[int], delete: Callabl
         while deleted:
             way_out = f"POST /v2/resources/KEY/deletion with deleteHistory, for {', '.join(map(str, deleted))}"
             progress = f"The models are deleted, but not all of their history. Send {way_out}."
-            deletion = gateway.DeleteResourceRequest(resourceKey=deleted.pop(), deleteHistory=True)
+            deletion = ResourceDeletion(deleted.pop(), deletes_history=True)
             await _remove(request, delete_resource, deletion)
     except (Refused, *NODE_ERRORS) as error:
         refusal = describe_error(error, "cascade")

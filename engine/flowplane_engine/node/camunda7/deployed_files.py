@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from http import HTTPStatus
 from mimetypes import guess_type
 from typing import TYPE_CHECKING, NamedTuple
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.records.events import DeployedFile
     from flowplane_engine.node.camunda7.request import Cluster
     from flowplane_engine.node.server.http import HttpResponse
+    from flowplane_engine.support.replies import Reply
 
 
 class SortedFiles(NamedTuple):
@@ -49,10 +51,11 @@ def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
     return result
 
 
-async def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> DeploymentContents:
+def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> Reply[DeploymentContents]:
     """Return a deployment, or the latest files of those that hold a version. Raises `Refused`."""
     cluster.check_release()
-    return msgspec.msgpack.decode(await cluster.run(key, ReadDeployment(of_version)), type=DeploymentContents)
+    reply = cluster.run(key, ReadDeployment(of_version))
+    return reply.convert(partial(msgspec.msgpack.decode, type=DeploymentContents))
 
 
 async def read_file(cluster: Cluster, file: DeployedFile) -> bytes:

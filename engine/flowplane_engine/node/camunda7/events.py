@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -15,10 +16,10 @@ from flowplane_engine.node.camunda7.files import discard_files
 from flowplane_engine.node.camunda7.instances import BusinessKey
 from flowplane_engine.node.camunda7.messages_to_all import send_to_all
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router
-from flowplane_engine.node.camunda7.tenants import selects_tenant
+from flowplane_engine.node.camunda7.tenants import selects_known_tenant, selects_tenant
 from flowplane_engine.node.gateway.calls.events import broadcast_signal
 from flowplane_engine.node.gateway.camunda7.commands import Deliver, SendToAll, Start
-from flowplane_engine.node.gateway.grpc_messages import Signal
+from flowplane_engine.node.gateway.grpc_messages.events import Signal
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.server.trace_context import TRACEPARENT
@@ -28,6 +29,8 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope, require_any
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from flowplane_engine.protocol.types import Json
 
 _MAX_RECEIVERS: Final = 1000
@@ -221,9 +224,18 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
 
 
 @route("POST", "/signal")
-async def _broadcast(request: Camunda7Request) -> None:
+def _broadcast(request: Camunda7Request) -> Awaitable[None]:
     body = request.read(_SignalBody)
-    variables = await request.store(body.variables)
+    return request.run_with_stored(partial(_send_signal, request, body), body.variables)
+
+
+def _send_signal(request: Camunda7Request, body: _SignalBody, variables: bytes) -> Awaitable[None]:
     signal = Signal(body.name, variables.decode())
+    if selects_known_tenant(request.cluster, body.tenant_id, without_tenant=body.without_tenant_id):
+        return request.call_for_no_content(broadcast_signal, signal)
+    return _send_if_selected(request, body, signal)
+
+
+async def _send_if_selected(request: Camunda7Request, body: _SignalBody, signal: Signal) -> None:
     if await selects_tenant(request.cluster, body.tenant_id, without_tenant=body.without_tenant_id):
         await request.call(broadcast_signal, signal)

@@ -227,8 +227,8 @@ def _set_retries(request: Camunda7Request) -> Reply[bytes]:
 
 
 @route("GET", "/external-task/{id}/errorDetails", scopes=(Scope.READ_INSTANCES, Scope.WORK_JOBS))
-async def _get_error_details(request: Camunda7Request) -> HttpResponse | None:
-    return _describe_details(await request.cluster.run(request.key, ReadErrorDetails()))
+def _get_error_details(request: Camunda7Request) -> Reply[HttpResponse | None]:
+    return request.cluster.run(request.key, ReadErrorDetails()).convert(_describe_details)
 
 
 @route("GET", "/history/external-task-log/{id}/error-details", scopes=(Scope.READ_INSTANCES,), since=FIRST_APPLICATIONS)

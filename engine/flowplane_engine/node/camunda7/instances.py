@@ -14,13 +14,13 @@ from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.former_ids import find_keys
-from flowplane_engine.node.camunda7.instructions import SkippingBody, add_start_instructions
+from flowplane_engine.node.camunda7.instructions import SkippingBody, start_by_instructions
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.calls.events import fire_timer, move_timers
 from flowplane_engine.node.gateway.calls.instances import cancel_instance, change_suspension, resolve_incident
 from flowplane_engine.node.gateway.camunda7.commands import CancelWithoutListeners, Start
-from flowplane_engine.node.gateway.grpc_messages import IncidentResolution, InstanceCancellation
+from flowplane_engine.node.gateway.grpc_messages.instances import IncidentResolution, InstanceCancellation
 from flowplane_engine.node.gateway.own_protocol import SuspensionChange, TimerChange, TimerFiring
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
 from flowplane_engine.protocol.refusals import Refused
@@ -79,13 +79,8 @@ def _start(request: Camunda7Request, process_id: str, process_key: int) -> Await
     body = request.read(_StartBody)
     start = Start(process_id, process_key, body.business_key, body.with_variables_in_return)
     if body.start_instructions or body.skip_custom_listeners or body.skip_io_mappings:
-        return _start_by_instructions(request, start, body)
+        return start_by_instructions(request, start, body.start_instructions, body, body.variables)
     return request.run_with_stored(partial(request.cluster.run, 0, start), body.variables)
-
-
-async def _start_by_instructions(request: Camunda7Request, start: Start, body: _StartBody) -> bytes:
-    await add_start_instructions(request, start, body.start_instructions, body)
-    return await request.cluster.run(0, start, await request.store(body.variables))
 
 
 @route("POST", "/process-definition/key/{name}/submit-form", since=FIRST_APPLICATIONS)

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.commands.instructions.request import Instruction, Instructions, InstructionType
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, make_router, read_object
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object
 from flowplane_engine.node.gateway.camunda7.commands import Modify, Start
 from flowplane_engine.protocol.camunda7.variables import TypedValue
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from flowplane_engine.support.replies import Reply
 
 _MAX_INSTRUCTIONS: Final = 100
 
@@ -47,19 +52,25 @@ class _ModificationBody(SkippingBody):
     annotation: str = ""
 
 
-async def add_start_instructions(
-    request: Camunda7Request, start: Start, contents: list[msgspec.Raw], options: SkippingBody
-) -> None:
-    """Give a command its request's instructions. Raises `Refused`."""
+def start_by_instructions(
+    request: Camunda7Request, start: Start, contents: list[msgspec.Raw], options: SkippingBody, variables: Variables
+) -> Awaitable[bytes]:
+    """Run a start with its request's instructions. Raises `Refused`."""
     if not contents:
         raise Refused("skipCustomListeners and skipIoMappings need startInstructions.")
-    start.instructions = await _read_instructions(request, contents, options)
-    if any(it.type is InstructionType.CANCEL for it in start.instructions.items):
+    instructions, groups = _read_instructions(contents, options)
+    if any(it.type is InstructionType.CANCEL for it in instructions.items):
         raise Refused("A start instruction cannot cancel anything.")
-    start.start_at = start.instructions.list_plain_starts()
-    if not start.start_at:
-        _check_count(contents)
-        request.cluster.check_release()
+
+    def run(stored: bytes, *stored_groups: bytes) -> Reply[bytes]:
+        start.instructions = _add_variables(instructions, stored_groups)
+        start.start_at = start.instructions.list_plain_starts()
+        if not start.start_at:
+            _check_count(contents)
+            request.cluster.check_release()
+        return request.cluster.run(0, start, stored)
+
+    return request.run_with_stored(run, variables, *groups)
 
 
 def _check_count(contents: list[msgspec.Raw]) -> None:
@@ -67,14 +78,26 @@ def _check_count(contents: list[msgspec.Raw]) -> None:
         raise Refused(f"A request has at most {_MAX_INSTRUCTIONS} instructions.")
 
 
-async def _read_instructions(
-    request: Camunda7Request, contents: list[msgspec.Raw], options: SkippingBody
-) -> Instructions:
-    items = [await _read_instruction(request, read_object(bytes(content), _InstructionBody)) for content in contents]
-    return Instructions(items, options.skip_custom_listeners, options.skip_io_mappings)
+def _read_instructions(contents: list[msgspec.Raw], options: SkippingBody) -> tuple[Instructions, list[Variables]]:
+    """Return the instructions without variables, and for each of them its shared and then its local variables."""
+    items = []
+    groups: list[Variables] = []
+    for content in contents:
+        body = read_object(bytes(content), _InstructionBody)
+        items.append(_read_instruction(body))
+        groups.append({name: variable for name, variable in body.variables.items() if not variable.local})
+        groups.append({name: variable for name, variable in body.variables.items() if variable.local})
+    return Instructions(items, options.skip_custom_listeners, options.skip_io_mappings), groups
 
 
-async def _read_instruction(request: Camunda7Request, body: _InstructionBody) -> Instruction:
+def _add_variables(instructions: Instructions, groups: tuple[bytes, ...]) -> Instructions:
+    items = []
+    for item, shared, local in zip(instructions.items, groups[::2], groups[1::2], strict=True):
+        items.append(msgspec.structs.replace(item, variables=shared, local_variables=local))
+    return msgspec.structs.replace(instructions, items=items)
+
+
+def _read_instruction(body: _InstructionBody) -> Instruction:
     if body.type is InstructionType.CANCEL:
         if bool(body.activity_id) == bool(body.activity_instance_id) or body.variables:
             raise Refused("An instruction to cancel needs either activityId or activityInstanceId, and no variables.")
@@ -86,14 +109,17 @@ async def _read_instruction(request: Camunda7Request, body: _InstructionBody) ->
         target_id = body.transition_id
     if not target_id:
         raise Refused(f"The instruction {body.type} needs its {member}.")
-    shared = await request.store({name: variable for name, variable in body.variables.items() if not variable.local})
-    local = await request.store({name: variable for name, variable in body.variables.items() if variable.local})
-    return Instruction(body.type, target_id, body.ancestor_activity_instance_id, shared, local)
+    return Instruction(body.type, target_id, body.ancestor_activity_instance_id)
 
 
 @route("POST", "/process-instance/{id}/modification", since=FIRST_APPLICATIONS)
-async def _modify(request: Camunda7Request) -> None:
+def _modify(request: Camunda7Request) -> Awaitable[bytes]:
     body = request.read(_ModificationBody)
     _check_count(body.instructions)
     request.cluster.check_release()
-    await request.cluster.run(request.key, Modify(await _read_instructions(request, body.instructions, body)))
+    instructions, groups = _read_instructions(body.instructions, body)
+
+    def run(*stored_groups: bytes) -> Reply[bytes]:
+        return request.cluster.run(request.key, Modify(_add_variables(instructions, stored_groups)))
+
+    return request.run_with_stored(run, *groups)

@@ -143,13 +143,13 @@ class Camunda7Request:
             variables = await store_files(self.cluster.commands, variables, self.uploads)
         return to_stored(variables)
 
-    def run_with_stored(self, run: Callable[..., Reply[bytes]], *groups: Variables) -> Awaitable[bytes]:
+    def run_with_stored(self, run: Callable[..., Awaitable[_Result]], *groups: Variables) -> Awaitable[_Result]:
         """Call `run` with each group of variables as it is stored. Only a file among them has to be waited for."""
         if any(is_file(variable) for group in groups for variable in group.values()):
             return self._store_and_run(run, groups)
         return run(*map(to_stored, groups))
 
-    async def _store_and_run(self, run: Callable[..., Reply[bytes]], groups: tuple[Variables, ...]) -> bytes:
+    async def _store_and_run(self, run: Callable[..., Awaitable[_Result]], groups: tuple[Variables, ...]) -> _Result:
         return await run(*[await self.store(group) for group in groups])
 
     def read_flag(self, name: str, *, default: bool = False) -> bool:

@@ -154,7 +154,7 @@ class Camunda7Service:
                 pending = route.handler(request)
         except Exception as error:  # noqa: BLE001 - the reply raises it
             pending = Reply(None, error=error)
-        # Only a handler that waits can have stored files.
+        # A handler that stores files returns a coroutine.
         reply = pending if isinstance(pending, Reply) else Reply(_discard_refused_files(pending, route, request))
         return reply.then(partial(describe_outcome, route.name, head.target))
 

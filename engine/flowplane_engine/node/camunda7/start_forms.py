@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 
@@ -17,12 +18,14 @@ from flowplane_engine.protocol.camunda7.definitions import describe_start_form, 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+from flowplane_engine.support.reply_chains import follow
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from flowplane_engine.node.server.http import HttpResponse
     from flowplane_engine.protocol.types import Json
+    from flowplane_engine.support.replies import Reply
 
 route = make_router(Scope.READ_INSTANCES, Scope.WRITE_INSTANCES, Scope.DEPLOY)
 
@@ -42,9 +45,9 @@ async def _get_deployed_form(request: Camunda7Request, process: FoundProcess) ->
     raise Refused(f"The start form of {process.id!r} is not deployed.", HTTPStatus.NOT_FOUND)
 
 
-async def _get_variables(request: Camunda7Request, process: FoundProcess) -> bytes:
+def _get_variables(request: Camunda7Request, process: FoundProcess) -> Reply[bytes]:
     names = tuple(filter(None, request.parameters.get("variableNames", "").split(",")))
-    return await request.cluster.run(0, ReadStartVariables(process.key, names))
+    return request.cluster.run(0, ReadStartVariables(process.key, names))
 
 
 async def _get_diagram(request: Camunda7Request, process: FoundProcess) -> HttpResponse | None:
@@ -55,19 +58,19 @@ async def _get_diagram(request: Camunda7Request, process: FoundProcess) -> HttpR
     return None
 
 
-async def _find(request: Camunda7Request, command: FindProcess) -> FoundProcess:
+def _find(request: Camunda7Request, command: FindProcess) -> Reply[FoundProcess]:
     request.cluster.check_release()
-    return msgspec.msgpack.decode(await request.cluster.run(0, command), type=FoundProcess)
+    return request.cluster.run(0, command).convert(partial(msgspec.msgpack.decode, type=FoundProcess))
 
 
 def _add_routes(
     name: str, handle: Callable[[Camunda7Request, FoundProcess], Awaitable[object]], **options: object
 ) -> None:
-    async def of_latest(request: Camunda7Request) -> object:
-        return await handle(request, await _find(request, FindProcess(request.names[0], 0)))
+    def of_latest(request: Camunda7Request) -> Reply[object]:
+        return follow(_find(request, FindProcess(request.names[0], 0)), partial(handle, request))
 
-    async def of_version(request: Camunda7Request) -> object:
-        return await handle(request, await _find(request, FindProcess("", request.key)))
+    def of_version(request: Camunda7Request) -> Reply[object]:
+        return follow(_find(request, FindProcess("", request.key)), partial(handle, request))
 
     route.add("GET", f"/process-definition/key/{{name}}/{name}", of_latest, since=FIRST_APPLICATIONS, **options)
     route.add("GET", f"/process-definition/{{id}}/{name}", of_version, since=FIRST_APPLICATIONS, **options)

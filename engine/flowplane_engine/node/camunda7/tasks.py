@@ -18,9 +18,10 @@ from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+from flowplane_engine.support.reply_chains import follow_outcome
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.support.replies import Reply
@@ -44,19 +45,27 @@ class _CompletionBody(Body):
 
 
 @route("POST", "/task/{id}/claim")
-async def _claim(request: Camunda7Request) -> None:
+def _claim(request: Camunda7Request) -> Reply[None]:
     user = request.read(_UserBody).user_id
-    change = partial(request.call, change_user_task)
+    change = UserTaskChange(request.key, {"assignee": user}, only_if_unassigned=bool(user))
+    return follow_outcome(request.call(change_user_task, change), partial(_finish_claim, request, user))
+
+
+def _finish_claim(request: Camunda7Request, user: str, read: Callable[[], object]) -> Reply[None] | None:
     try:
-        await change(UserTaskChange(request.key, {"assignee": user}, only_if_unassigned=bool(user)))
+        read()
     except Refused as error:
         if error.rpc_status is not RpcStatus.FAILED_PRECONDITION or not user:
             raise
-        # A listener's denial has the same status. Task lists recognize a lost race by Camunda 7's status and type.
-        found: Found = await request.call(get_user_task, Lookup(request.key))
-        if msgspec.json.decode(found.content)["assignee"] in (None, user):
-            raise
-        raise Refused(error.detail, HTTPStatus.INTERNAL_SERVER_ERROR, "TaskAlreadyClaimedException") from None
+        return request.call(get_user_task, Lookup(request.key)).convert(partial(_refuse_claim, error, user))
+    return None
+
+
+def _refuse_claim(error: Refused, user: str, task: Found) -> None:
+    """A listener's denial has the same status. Task lists recognize a lost race by Camunda 7's status and type."""
+    if msgspec.json.decode(task.content)["assignee"] in (None, user):
+        raise error
+    raise Refused(error.detail, HTTPStatus.INTERNAL_SERVER_ERROR, "TaskAlreadyClaimedException")
 
 
 @route("POST", "/task/{id}/unclaim")

@@ -25,12 +25,12 @@ _BY_KEY: Final = "/key/{name}"
 
 async def selects_tenant(cluster: Cluster, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
     """Return whether a request that names these tenants, or asks for no tenant, means this cluster."""
-    if _selects_known_tenant(cluster, ids, without_tenant=without_tenant):
+    if selects_known_tenant(cluster, ids, without_tenant=without_tenant):
         return True
     return _selects(await _read_tenant(cluster), ids, without_tenant=without_tenant)
 
 
-def _selects_known_tenant(cluster: Cluster, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
+def selects_known_tenant(cluster: Cluster, ids: Collection[str] | str | None, *, without_tenant: bool) -> bool:
     """Like `selects_tenant`, without a wait. This node may lack the first deployment, so only True is certain."""
     return _selects(cluster.node.first_replica.state.controls.tenant_id, ids, without_tenant=without_tenant)
 
@@ -63,7 +63,7 @@ def list_tenant_routes(route: Route[Camunda7Request]) -> list[Route[Camunda7Requ
 def _serve_by_key(route: Route[Camunda7Request], request: Camunda7Request) -> Awaitable[Any]:
     key, *given = request.names
     request.names = (key,)
-    if _selects_known_tenant(request.cluster, given, without_tenant=True):
+    if selects_known_tenant(request.cluster, given, without_tenant=True):
         pending: Awaitable[Any] = route.handler(request)
         return pending
     return _serve_for_tenant(route, request, given)

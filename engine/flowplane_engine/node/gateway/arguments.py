@@ -6,16 +6,14 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from google.protobuf.unknown_fields import UnknownFieldSet
 
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from google.protobuf.message import Message
+    pass
 
 # The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
 DEFAULT_TENANT = "<default>"
@@ -85,21 +83,12 @@ def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT)
         )
 
 
-def check_tenants(tenant_ids: Iterable[str]) -> None:
-    """Refuse a list that names a tenant."""
-    for tenant_id in tenant_ids:
-        check_tenant(tenant_id)
-
-
-def refuse_field(message: Message, name: str, reason: str) -> None:
-    """Refuse a request that sets a field which the engine cannot follow, unless its value is false."""
-    number = message.DESCRIPTOR.fields_by_name[name].number
-    values = [value for field, value in message.ListFields() if field.name == name]
-    # A value of the wrong type is kept among the unknown fields, and must not be ignored either.
-    unknown = UnknownFieldSet(message)
-    values += [unknown[index].data for index in range(len(unknown)) if unknown[index].field_number == number]
-    if any(not isinstance(value, int) or value != 0 for value in values):
-        raise Refused(reason, RpcStatus.UNIMPLEMENTED)
+def read_dialect(name: bytes) -> DialectChoice:
+    """Return which files of a deployment are read as Camunda 7. Raises `Refused`."""
+    try:
+        return DialectChoice(name.decode())
+    except ValueError:
+        raise invalid_argument('The dialect must be "detect" or "camunda7", or be left out.') from None
 
 
 def limit_duration(milliseconds: int) -> int:

@@ -23,19 +23,24 @@ from flowplane_engine.node.gateway.routed_jobs import RoutedJobs
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS, to_rpc_error
 from flowplane_engine.node.gateway.workers import serve_worker
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.support.replies import Reply
+from flowplane_engine.support.replies import Reply, to_reply
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable
     from contextlib import AbstractContextManager
 
     from flowplane_engine.node.gateway.declaration import Command, Request, Response
-    from flowplane_engine.node.gateway.protocol import gateway
+    from flowplane_engine.node.gateway.grpc_messages.activations import (
+        ActivatedJob,
+        ActivatedJobs,
+        JobPoll,
+        JobSubscription,
+    )
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.partitions.partition import Partition
 
     Send: TypeAlias = Callable[[Command[Any, Any], Any], Reply[Any]]
-    # Gets a function that runs the command itself, and the request.
+    # Gets a function that runs the command itself, and the request. Only a coroutine that it returns needs a task.
     Wrapper: TypeAlias = Callable[[Callable[[Any], Reply[Any]], Any], Awaitable[Any]]
 
 
@@ -77,15 +82,15 @@ class Commands:
     def run(self, command: Command[Request, Response], request: Request) -> Reply[Response]:
         """Begin a command, and return its reply, which raises `Refused`."""
         if command in self.wrappers:
-            return Reply(self.wrappers[command](partial(self._run, command), request))
+            return to_reply(self.wrappers[command](partial(self._run, command), request))
         return self._run(command, request)
 
-    def activate_jobs(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
+    def activate_jobs(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
         yield_to_view = None if self.throttle is None else self.throttle.yield_to_view
         return serve_worker(self.jobs.activate, request, self.note_worker, yield_to_view)
 
-    def stream_jobs(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
+    def stream_jobs(self, request: JobSubscription) -> AsyncGenerator[ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
         return serve_worker(self.jobs.stream, request, self.note_worker, None)
 

@@ -15,7 +15,7 @@ import msgspec
 from flowplane_engine.core.partitioning import FIRST_PARTITION, list_added_homes, partition_of_message
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
-from flowplane_engine.node.gateway.grpc_messages import MessagePublication
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication
 from flowplane_engine.node.gateway.own_protocol import MessageCorrelation
 
 if TYPE_CHECKING:

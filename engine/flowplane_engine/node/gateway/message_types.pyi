@@ -69,6 +69,10 @@ class DeleteResourceResponse(gateway_pb2.DeleteResourceResponse):  # type: ignor
     batchOperation: CreatedBatchOperation
     def __init__(self, **fields: Any) -> None: ...
 
+class ModifyProcessInstanceRequest(gateway_pb2.ModifyProcessInstanceRequest):  # type: ignore[misc]
+    moveInstructions: MutableSequence[bytes]
+    terminateInstructions: MutableSequence[Any]  # type: ignore[assignment]
+
 class DeployProcessResponse(gateway_pb2.DeployProcessResponse):  # type: ignore[misc]
     warnings: MutableSequence[str]
     def __init__(self, **fields: Any) -> None: ...

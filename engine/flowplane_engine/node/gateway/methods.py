@@ -7,14 +7,20 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.node.gateway.calls.activation import poll_jobs
-from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
+from flowplane_engine.node.gateway.calls.cluster import describe_cluster
 from flowplane_engine.node.gateway.calls.deletions import delete_resource
 from flowplane_engine.node.gateway.command_table import load_commands
-from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
+from flowplane_engine.node.gateway.grpc_messages.activations import JobPoll, JobSubscription
+from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
+from flowplane_engine.node.gateway.grpc_messages.encoding import NoValues
+from flowplane_engine.node.gateway.grpc_messages.topology import TopologyQuery
+from flowplane_engine.node.gateway.health import HealthCalls
+from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, health, path_of
 from flowplane_engine.node.gateway.warnings import take_warning_metadata
 from flowplane_engine.node.server import Method
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope, require_any
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -38,18 +44,17 @@ def methods(commands: Commands, topology: Topology, authorize: Authorize | None 
         topology: describes the cluster.
         authorize: checks the authorization header of all calls but those about health; None allows all.
     """
-    cluster = ClusterCalls(topology)
-    others: dict[str, tuple[Callable[[Any], Any], Scope | None]] = {
-        "Topology": (cluster.describe_topology, Scope.CREDENTIAL),
-        "ActivateJobs": (commands.activate_jobs, poll_jobs.scope),
-        "StreamActivatedJobs": (commands.stream_jobs, poll_jobs.scope),
+    # Each has its request's class, its handler and its scope. None of them belongs to a single partition.
+    others: dict[str, tuple[type[Any], Callable[[Any], Any], Scope | None]] = {
+        "Topology": (TopologyQuery, lambda _: Reply(None, describe_cluster(topology)), Scope.CREDENTIAL),
+        "ActivateJobs": (JobPoll, commands.activate_jobs, poll_jobs.scope),
+        "StreamActivatedJobs": (JobSubscription, commands.stream_jobs, poll_jobs.scope),
     }
     declared = load_commands()
     by_path = {}
     for method in GATEWAY_SERVICE.methods:
-        request_type = getattr(gateway, method.input_type.name)
         if method.name in others:
-            handler, scope = others[method.name]
+            request_type, handler, scope = others[method.name]
         elif method.name in declared:
             handler = partial(commands.run, declared[method.name])
             scope = declared[method.name].scope
@@ -57,12 +62,14 @@ def methods(commands: Commands, topology: Topology, authorize: Authorize | None 
         else:
             handler = _refuse(method.name)
             scope = None
+            request_type = NoValues
         by_path[path_of(method)] = _build_method(method, request_type, handler, scope, authorize)
     check = path_of(HEALTH_SERVICE.methods_by_name["Check"])
     watch = path_of(HEALTH_SERVICE.methods_by_name["Watch"])
+    probes = HealthCalls(topology)
     # Probes have no token.
-    by_path[check] = Method(health.HealthCheckRequest, cluster.check_health)
-    by_path[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
+    by_path[check] = Method(health.HealthCheckRequest, probes.check_health)
+    by_path[watch] = Method(health.HealthCheckRequest, probes.watch_health, is_streaming=True)
     return by_path
 
 
@@ -96,8 +103,8 @@ def _admit(authorize: Authorize, accepted: tuple[Scope, ...], header: str) -> No
     require_any(authorize(header), accepted)
 
 
-def _admit_deletion(authorize: Authorize, header: str, request: gateway.DeleteResourceRequest) -> None:
-    if request.deleteHistory:
+def _admit_deletion(authorize: Authorize, header: str, request: ResourceDeletion) -> None:
+    if request.deletes_history:
         _admit(authorize, (Scope.ERASE,), header)
 
 

@@ -9,14 +9,21 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from flowplane_engine.core.commands.job_leases import check_lease_support
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.calls.activation import poll_jobs
 from flowplane_engine.node.gateway.calls.jobs import update_job_timeout
-from flowplane_engine.node.gateway.grpc_messages import JobTimeoutUpdate
+from flowplane_engine.node.gateway.grpc_messages.activations import (
+    ActivatedJob,
+    ActivatedJobs,
+    JobPoll,
+    JobSubscription,
+)
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobTimeoutUpdate
 from flowplane_engine.node.gateway.job_requests import PUSHED_JOBS, check_worker, read_request, read_wait_ms
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions.job_streams import stream_jobs
 from flowplane_engine.node.partitions.poll_patience import find_hold_seconds
 from flowplane_engine.node.partitions.stream_pace import StreamPace
@@ -44,21 +51,21 @@ class RoutedJobs:
         self._leaders = leaders
         self._background = BackgroundTasks()
 
-    async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
+    async def activate(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
         wait_ms = read_wait_ms(request)
-        if request.withLease:
+        if request.with_lease:
             check_lease_support(self._node.find_common_format())
-        remaining = request.maxJobsToActivate
+        remaining = request.limit
         if not wait_ms:
             hold_until = inf
             # A replica may not show the newest jobs yet, so ask each leader.
             for partition in self._node.ready_jobs.rotate(request.type):
                 if remaining and (jobs := await self._take(partition, request, remaining, hold_until)):
-                    hold_until = min(hold_until, time.monotonic() + find_hold_seconds(request.timeout))
+                    hold_until = min(hold_until, time.monotonic() + find_hold_seconds(request.timeout_ms))
                     remaining -= len(jobs)
                     with self._releasing_unsent(jobs):
-                        yield gateway.ActivateJobsResponse(jobs=jobs)
+                        yield ActivatedJobs(jobs)
         elif remaining:
             for replica in self._node.replicas.values():
                 if replica.partition.accepts_commands:
@@ -67,14 +74,12 @@ class RoutedJobs:
             wanted.fetch = partial(self._fetch, request)
             if jobs := await self._node.ready_jobs.poll(wanted):
                 with self._releasing_unsent(jobs):
-                    yield gateway.ActivateJobsResponse(jobs=jobs)
+                    yield ActivatedJobs(jobs)
 
-    def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
+    def stream(self, request: JobSubscription) -> AsyncGenerator[ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
-        check_worker(request.type, request.worker, request.timeout, request.tenantIds)
-        poll = gateway.ActivateJobsRequest(
-            type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
-        )
+        check_worker(request)
+        poll = JobPoll(request.type, request.worker, request.timeout_ms, request.variable_names)
         node = self._node
         wanted = read_request(request, PUSHED_JOBS)
         node.ready_jobs.check_open()
@@ -86,23 +91,24 @@ class RoutedJobs:
             pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state)
         return stream_jobs(node.ready_jobs.waiters, Waiter(wanted, watch, pace))
 
-    async def _fetch(self, request: gateway.ActivateJobsRequest, partition: int, limit: int) -> list[HandedJob]:
+    async def _fetch(self, request: JobPoll, partition: int, limit: int) -> list[HandedJob]:
         return [
-            HandedJob(job.key, job.deadline, job, job.ByteSize(), lambda handed: self._release([handed.description]))
+            HandedJob(
+                job.key,
+                job.deadline,
+                job,
+                len(job.encoded),
+                lambda handed: self._release([handed.description]),
+            )
             for job in await self._take(partition, request, limit)
         ]
 
-    async def _take(
-        self, partition: int, request: gateway.ActivateJobsRequest, limit: int, until: float = inf
-    ) -> list[gateway.ActivatedJob]:
+    async def _take(self, partition: int, request: JobPoll, limit: int, until: float = inf) -> list[ActivatedJob]:
         """Activate the jobs that a partition has now. A partition whose leader does not answer in time has none."""
-        poll = gateway.ActivateJobsRequest()
-        poll.CopyFrom(request)
-        poll.maxJobsToActivate = limit
-        poll.requestTimeout = _NO_WAIT
+        poll = replace(request, limit=limit, wait_ms=_NO_WAIT)
         leader = self._node.find_any_leader(partition)
         try:
-            response: gateway.ActivateJobsResponse = await self._node.ready_jobs.patience.ask(
+            response: ActivatedJobs = await self._node.ready_jobs.patience.ask(
                 leader,
                 partial(self._leaders.call_once, partition, poll_jobs, poll),
                 lambda late: self._release(late.jobs),
@@ -115,21 +121,21 @@ class RoutedJobs:
             if error.rpc_status is RpcStatus.UNAVAILABLE:
                 return []
             raise
-        return list(response.jobs)
+        return response.jobs
 
     @contextmanager
-    def _releasing_unsent(self, jobs: Iterable[gateway.ActivatedJob]) -> Iterator[None]:
+    def _releasing_unsent(self, jobs: Iterable[ActivatedJob]) -> Iterator[None]:
         try:
             yield
         except (GeneratorExit, asyncio.CancelledError):
             self._release(jobs)
             raise
 
-    def _release(self, jobs: Iterable[gateway.ActivatedJob]) -> None:
+    def _release(self, jobs: Iterable[ActivatedJob]) -> None:
         for job in jobs:
             self._background.start(self._expire(job))
 
-    async def _expire(self, job: gateway.ActivatedJob) -> None:
+    async def _expire(self, job: ActivatedJob) -> None:
         """End an activation now, unless its deadline is so near that a late call might end the next activation."""
         if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
             request = JobTimeoutUpdate(job.key, timeout_ms=1)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from itertools import islice
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS
@@ -18,16 +18,14 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.commands.deployments import Deployed
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
-    from flowplane_engine.node.gateway.protocol import gateway
-
-    _DeploymentResponse: TypeAlias = gateway.DeployResourceResponse | gateway.DeployProcessResponse
+    from flowplane_engine.node.gateway.grpc_messages.deployments import DeployedModels
 
 _HEADER: Final = "flowplane-warnings"
 # Clients fail a call whose metadata exceeds 8 KiB, and some proxies at 4 KiB.
 _MAX_HEADER_BYTES: Final = 3_000
 
 
-def attach_warnings(response: _DeploymentResponse, deployed: Sequence[Deployed]) -> None:
+def attach_warnings(response: DeployedModels, deployed: Sequence[Deployed]) -> None:
     """Add the warnings of a deployment to its response."""
     by_resource: list[tuple[str, ModelWarning]] = []
     for item in deployed:
@@ -35,27 +33,19 @@ def attach_warnings(response: _DeploymentResponse, deployed: Sequence[Deployed])
     add_warnings(response, by_resource)
 
 
-def add_warnings(response: _DeploymentResponse, by_resource: Iterable[tuple[str, ModelWarning]]) -> None:
+def add_warnings(response: DeployedModels, by_resource: Iterable[tuple[str, ModelWarning]]) -> None:
     """Add warnings before those that a response has."""
     found = (_describe(name, warning) for name, warning in by_resource)
     if warnings := list(islice(found, MAX_WARNINGS)):
         if next(found, None):
             warnings.append(_describe("", MORE_WARNINGS))
-        response.warnings.append(json.dumps(warnings))
+        response.warnings[:0] = warnings
 
 
-def take_warnings(response: _DeploymentResponse) -> list[dict[str, str]]:
-    """Remove the warnings from a deployment's response, and return them."""
-    warnings = []
-    for text in reversed(response.warnings):
-        warnings += json.loads(text)
-    del response.warnings[:]
-    return warnings
-
-
-def take_warning_metadata(response: _DeploymentResponse) -> list[tuple[str, str]]:
-    """Like `take_warnings`, but return as many as fit into a header."""
-    shown = warnings = take_warnings(response)
+def take_warning_metadata(response: DeployedModels) -> list[tuple[str, str]]:
+    """Remove the warnings from a deployment's response, and return as many as fit into a header."""
+    shown = warnings = response.warnings
+    response.warnings = []
     while len(text := json.dumps(shown)) > _MAX_HEADER_BYTES:
         warnings.pop()
         shown = [*warnings, _describe("", MORE_WARNINGS)]

@@ -8,6 +8,7 @@ import re
 import secrets
 import uuid
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from io import BytesIO
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -45,6 +46,7 @@ from flowplane_engine.support.times import DAY, HOUR, to_datetime
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.commands import Commands
     from flowplane_engine.node.rest.request import RestRequest
+    from flowplane_engine.support.replies import Reply
 
 MAX_ATTACHMENT_BYTES: Final = 10 * MEGABYTE
 MAX_UPLOAD_BYTES: Final = 2 * MAX_ATTACHMENT_BYTES + MEGABYTE
@@ -181,8 +183,11 @@ def describe_reference(attachment: Attachment, store_id: str = _STORE_ID) -> dic
     }
 
 
-async def _find(request: RestRequest) -> own.AttachmentFound:
-    found: own.AttachmentFound = await request.call(find_attachment, own.AttachmentLookup(request.names[0]))
+def _find(request: RestRequest) -> Reply[own.AttachmentFound]:
+    return request.call(find_attachment, own.AttachmentLookup(request.names[0])).convert(partial(_check_hash, request))
+
+
+def _check_hash(request: RestRequest, found: own.AttachmentFound) -> own.AttachmentFound:
     if request.parameters.get("contentHash", "").lower() not in ("", found.attachment.content_hash):
         raise invalid_argument("The document with this id has another contentHash. It may have been replaced.")
     return found
@@ -230,21 +235,29 @@ def _refuse_deployed(attachment_id: str) -> None:
 
 
 @route("DELETE", "/documents/{name}", scopes=_WRITERS, parameters=("storeId",))
-async def _delete(request: RestRequest) -> None:
+def _delete(request: RestRequest) -> Reply[None]:
     _refuse_deployed(request.names[0])
-    if not (await request.call(delete_attachments, own.AttachmentRemoval([request.names[0]]))).count:
-        raise no_attachment(request.names[0])
+    removal = own.AttachmentRemoval([request.names[0]])
+    return request.call(delete_attachments, removal).convert(partial(_check_removed, request.names[0]))
+
+
+def _check_removed(attachment_id: str, removed: own.Removed) -> None:
+    if not removed.count:
+        raise no_attachment(attachment_id)
 
 
 @route("POST", "/documents/{name}/links", scopes=_WRITERS, parameters=("storeId", "contentHash"))
 # The REST client of @camunda8/sdk uses this path.
 @route("POST", "/documents/{name}/link", scopes=_WRITERS, parameters=("storeId", "contentHash"))
-async def _create_link(request: RestRequest) -> HttpResponse:
+def _create_link(request: RestRequest) -> Reply[HttpResponse]:
     """Links are signed and not stored, so their number needs no limit."""
     duration = request.read(_LinkBody).time_to_live
     # A revocation during the search must end this link too.
     audience = request.list_audiences()[0]
-    found = await _find(request)
+    return _find(request).convert(partial(_describe_link, request, duration, audience))
+
+
+def _describe_link(request: RestRequest, duration: int, audience: str, found: own.AttachmentFound) -> HttpResponse:
     attachment = found.attachment
     expires_at = min(filter(None, (found.now + duration, attachment.expires_at)))
     if not found.takes_first_audience:

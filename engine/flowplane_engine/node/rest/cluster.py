@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.calls.cluster import describe_cluster
+from flowplane_engine.node.gateway.grpc_messages.topology import DescribedNode
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -18,32 +19,33 @@ route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
 @route("GET", "/topology", scopes=(Scope.CREDENTIAL,))
-async def _describe_topology(request: RestRequest) -> dict[str, Any]:
-    topology = await ClusterCalls(request.topology).describe_topology(gateway.TopologyRequest())
-    return {
-        "brokers": list(map(_describe_node, topology.brokers)),
+def _describe_topology(request: RestRequest) -> Reply[dict[str, Any]]:
+    cluster = describe_cluster(request.topology)
+    described = {
+        "brokers": list(map(_describe_node, cluster.nodes)),
         "clusterId": None,
-        "clusterSize": topology.clusterSize,
-        "partitionsCount": topology.partitionsCount,
-        "replicationFactor": topology.replicationFactor,
-        "gatewayVersion": topology.gatewayVersion,
+        "clusterSize": cluster.cluster_size,
+        "partitionsCount": cluster.partitions_count,
+        "replicationFactor": cluster.replication_factor,
+        "gatewayVersion": cluster.protocol_version,
         "lastCompletedChangeId": "-1",
     }
+    return Reply(None, described)
 
 
-def _describe_node(node: gateway.BrokerInfo) -> dict[str, Any]:
+def _describe_node(node: DescribedNode) -> dict[str, Any]:
     partitions = [
         {
-            "partitionId": partition.partitionId,
-            "role": gateway.Partition.PartitionBrokerRole.Name(partition.role).lower(),
-            "health": gateway.Partition.PartitionBrokerHealth.Name(partition.health).lower(),
+            "partitionId": partition.partition_id,
+            "role": partition.role.name.lower(),
+            "health": partition.health.name.lower(),
             "state": "active",
         }
         for partition in node.partitions
     ]
     return {
-        "nodeId": node.nodeId,
-        "brokerId": str(node.nodeId),
+        "nodeId": node.node_id,
+        "brokerId": str(node.node_id),
         "host": node.host,
         "port": node.port,
         "partitions": partitions,
@@ -52,6 +54,7 @@ def _describe_node(node: gateway.BrokerInfo) -> dict[str, Any]:
 
 
 @route("GET", "/status", is_public=True)
-async def _check_health(request: RestRequest) -> None:
+def _check_health(request: RestRequest) -> Reply[None]:
     if not request.topology.is_ready:
         raise Unavailable("The node is not ready.")
+    return Reply(None, None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -11,8 +12,8 @@ from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument, read_variables
 from flowplane_engine.node.gateway.calls.controls import change_cluster_variable, list_cluster_variables
 from flowplane_engine.node.gateway.filters import Field, Predicate, column_field, compile_filter
-from flowplane_engine.node.gateway.own_protocol import ClusterVariableChange, Done, Matches
-from flowplane_engine.node.gateway.search import Columns
+from flowplane_engine.node.gateway.own_protocol import ClusterVariableChange, ClusterVariableList, Done, Matches
+from flowplane_engine.node.gateway.search import Columns, Search
 from flowplane_engine.node.rest.bodies import Body
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.rest.searches import describe_page, read_search
@@ -55,19 +56,19 @@ def read_value(text: str) -> bytes:
 
 @route("POST", _GLOBAL, audit_name="store_cluster_variable")
 @route("POST", _OF_TENANT, audit_name="store_cluster_variable")
-async def _create(request: RestRequest) -> dict[str, Any]:
+def _create(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_CreationBody)
     if body.kind != "JSON":
         raise invalid_argument(
             'A cluster variable\'s kind must be JSON. Connectors read secrets as "{{secrets.NAME}}".'
         )
-    return await _store(request, body.name, body, NO_VERSION)
+    return _store(request, body.name, body, NO_VERSION)
 
 
 @route("PUT", _GLOBAL + "/{name}", audit_name="store_cluster_variable")
 @route("PUT", _OF_TENANT + "/{name}", audit_name="store_cluster_variable")
-async def _update(request: RestRequest) -> dict[str, Any]:
-    return await _store(request, request.names[-1], request.read(_ChangeBody), ANY_VERSION)
+def _update(request: RestRequest) -> Reply[dict[str, Any]]:
+    return _store(request, request.names[-1], request.read(_ChangeBody), ANY_VERSION)
 
 
 @route("DELETE", _GLOBAL + "/{name}", audit_name="delete_cluster_variable")
@@ -79,18 +80,26 @@ def _delete(request: RestRequest) -> Reply[None]:
 
 @route("GET", _GLOBAL + "/{name}", scopes=_READERS)
 @route("GET", _OF_TENANT + "/{name}", scopes=_READERS)
-async def _get(request: RestRequest) -> dict[str, Any]:
-    is_of_tenant = _is_of_tenant(request)
-    for variable in (await request.call(list_cluster_variables, Done())).variables:
-        if variable.name == request.names[-1] and variable.is_of_tenant == is_of_tenant:
+def _get(request: RestRequest) -> Reply[dict[str, Any]]:
+    pick = partial(_pick, request.names[-1], is_of_tenant=_is_of_tenant(request))
+    return request.call(list_cluster_variables, Done()).convert(pick)
+
+
+def _pick(name: str, stored: ClusterVariableList, *, is_of_tenant: bool) -> dict[str, Any]:
+    for variable in stored.variables:
+        if variable.name == name and variable.is_of_tenant == is_of_tenant:
             return _describe(variable)
-    raise reject_missing(request.names[-1])
+    raise reject_missing(name)
 
 
 @route("POST", "/cluster-variables/search", scopes=_READERS)
-async def _search(request: RestRequest) -> dict[str, Any]:
+def _search(request: RestRequest) -> Reply[dict[str, Any]]:
     search = read_search(request, _FILTERS, _COLUMNS)
-    variables = (await request.call(list_cluster_variables, Done())).variables
+    return request.call(list_cluster_variables, Done()).convert(partial(_find_page, search))
+
+
+def _find_page(search: Search, stored: ClusterVariableList) -> dict[str, Any]:
+    variables = stored.variables
     described = (_describe(it) | {"isTruncated": False, "id": f"{it.name} {it.is_of_tenant:d}"} for it in variables)
     rows = list(filter(compile_filter(search.filter, _FILTERS), described))
     page = describe_page([Matches(rows=rows, total=len(rows))], search)
@@ -99,13 +108,13 @@ async def _search(request: RestRequest) -> dict[str, Any]:
     return page
 
 
-async def _store(request: RestRequest, name: str, body: _ChangeBody, expected_version: str) -> dict[str, Any]:
+def _store(request: RestRequest, name: str, body: _ChangeBody, expected_version: str) -> Reply[dict[str, Any]]:
     metadata = b""
     if body.metadata is not None:
         metadata = msgspec.json.encode(body.metadata)
     variable = ClusterVariable(name, _is_of_tenant(request), read_value(bytes(body.value).decode()), metadata)
-    stored = await request.call(change_cluster_variable, ClusterVariableChange(variable, expected_version))
-    return _describe(stored.variables[0])
+    change = ClusterVariableChange(variable, expected_version)
+    return request.call(change_cluster_variable, change).convert(lambda stored: _describe(stored.variables[0]))
 
 
 def _is_of_tenant(request: RestRequest) -> bool:

@@ -7,8 +7,12 @@ from typing import Any
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.node.gateway.calls.decisions import evaluate_decision
 from flowplane_engine.node.gateway.calls.definitions import get_decision_file_xml, get_decision_xml
-from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.decisions import (
+    DecisionEvaluation,
+    DecisionResult,
+    DecisionStep,
+    MatchedRule,
+)
 from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.deployments import look_up
 from flowplane_engine.node.rest.request import RestRequest, make_router
@@ -31,51 +35,49 @@ def _evaluate(request: RestRequest) -> Reply[dict[str, Any]]:
     return request.call(evaluate_decision, evaluation).convert(_describe_result)
 
 
-def _describe_result(result: gateway.EvaluateDecisionResponse) -> dict[str, Any]:
-    key = str(result.decisionInstanceKey)
+def _describe_result(result: DecisionResult) -> dict[str, Any]:
+    key = str(result.evaluation_key)
     return {
         **_describe_decision(result),
-        "decisionRequirementsId": result.decisionRequirementsId,
-        "decisionRequirementsKey": str(result.decisionRequirementsKey),
-        "failedDecisionDefinitionId": result.failedDecisionId or None,
-        "failureMessage": result.failureMessage or None,
+        "decisionRequirementsId": result.file_id,
+        "decisionRequirementsKey": str(result.file_key),
+        "failedDecisionDefinitionId": result.failed_decision_id or None,
+        "failureMessage": result.failure_message or None,
         "decisionEvaluationKey": key,
         "decisionInstanceKey": key,
-        "evaluatedDecisions": [
-            _describe_step(step, f"{key}-{number}") for number, step in enumerate(result.evaluatedDecisions, 1)
-        ],
+        "evaluatedDecisions": [_describe_step(step, f"{key}-{number}") for number, step in enumerate(result.steps, 1)],
     }
 
 
-def _describe_decision(decision: gateway.EvaluateDecisionResponse | gateway.EvaluatedDecision) -> dict[str, Any]:
+def _describe_decision(decision: DecisionResult | DecisionStep) -> dict[str, Any]:
     return {
-        "decisionDefinitionId": decision.decisionId,
-        "decisionDefinitionKey": str(decision.decisionKey),
-        "decisionDefinitionName": decision.decisionName,
-        "decisionDefinitionVersion": decision.decisionVersion,
-        "output": decision.decisionOutput,
+        "decisionDefinitionId": decision.decision_id,
+        "decisionDefinitionKey": str(decision.decision_key),
+        "decisionDefinitionName": decision.decision_name,
+        "decisionDefinitionVersion": decision.decision_version,
+        "output": decision.decision_output,
         "tenantId": DEFAULT_TENANT,
     }
 
 
-def _describe_step(step: gateway.EvaluatedDecision, key: str) -> dict[str, Any]:
+def _describe_step(step: DecisionStep, key: str) -> dict[str, Any]:
     return {
         **_describe_decision(step),
-        "decisionDefinitionType": step.decisionType,
+        "decisionDefinitionType": step.decision_type,
         "decisionEvaluationInstanceKey": key,
         "evaluatedInputs": [
-            {"inputId": given.inputId, "inputName": given.inputName, "inputValue": given.inputValue}
-            for given in step.evaluatedInputs
+            {"inputId": given.input_id, "inputName": given.input_name, "inputValue": given.input_value}
+            for given in step.evaluated_inputs
         ],
-        "matchedRules": list(map(_describe_rule, step.matchedRules)),
+        "matchedRules": list(map(_describe_rule, step.matched_rules)),
     }
 
 
-def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
-    identity = {"ruleId": rule.ruleId, "ruleIndex": rule.ruleIndex}
+def _describe_rule(rule: MatchedRule) -> dict[str, Any]:
+    identity = {"ruleId": rule.rule_id, "ruleIndex": rule.rule_index}
     outputs = [
-        {"outputId": output.outputId, "outputName": output.outputName, "outputValue": output.outputValue, **identity}
-        for output in rule.evaluatedOutputs
+        {"outputId": output.output_id, "outputName": output.output_name, "outputValue": output.output_value, **identity}
+        for output in rule.evaluated_outputs
     ]
     return {**identity, "evaluatedOutputs": outputs}
 

@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument, read_dialect
 from flowplane_engine.node.gateway.calls.definitions import get_form, get_process_xml, get_start_form
-from flowplane_engine.node.gateway.calls.deletions import delete_resource, read_deletion_batch
+from flowplane_engine.node.gateway.calls.deletions import delete_resource
 from flowplane_engine.node.gateway.calls.deployments import deploy_resources
+from flowplane_engine.node.gateway.grpc_messages.deployments import (
+    DeletedResource,
+    DeployedDecision,
+    DeployedForm,
+    DeployedModel,
+    DeployedModels,
+    DeployedProcess,
+    Deployment,
+    ResourceDeletion,
+)
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup
-from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.gateway.warnings import take_warnings
 from flowplane_engine.node.rest.bodies import Body
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
@@ -33,63 +42,66 @@ route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
 @route("POST", "/deployments", scopes=(Scope.DEPLOY,), needs_author=True)
-async def _deploy(request: RestRequest) -> dict[str, Any]:
-    deployment = gateway.DeployResourceRequest()
+def _deploy(request: RestRequest) -> Reply[dict[str, Any]]:
+    deployment = Deployment([])
     for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):
         if part.name == "tenantId":
-            deployment.tenantId = str(content, errors="replace")
+            deployment.tenant_id = str(content, errors="replace")
         elif part.name == "dialect":
-            deployment.dialect = bytes(content)
+            deployment.dialect = read_dialect(bytes(content))
         elif part.name in ("resources", "resources[]"):
-            deployment.resources.add(name=part.filename or "resource", content=bytes(content))
+            deployment.files.append((part.filename or "resource", bytes(content)))
         else:
             raise invalid_argument(f"The part {part.name!r} is unknown. {_HOW_TO_SEND}")
-    response: gateway.DeployResourceResponse = await request.call(deploy_resources, deployment)
-    warnings = take_warnings(response)
-    return {
-        "deploymentKey": str(response.key),
+    return request.call(deploy_resources, deployment).convert(_describe_deployment)
+
+
+def _describe_deployment(deployed: DeployedModels) -> dict[str, Any]:
+    described: dict[str, Any] = {
+        "deploymentKey": str(deployed.key),
         "tenantId": DEFAULT_TENANT,
-        "deployments": [_NO_MODELS | _describe(item) for item in response.deployments],
-        **({"warnings": warnings} if warnings else {}),
+        "deployments": [_NO_MODELS | _describe(model) for model in deployed.models],
     }
+    if deployed.warnings:
+        described["warnings"] = deployed.warnings
+    return described
 
 
-def _describe(item: gateway.Deployment) -> dict[str, Any]:
-    if item.HasField("process"):
+def _describe(model: DeployedModel) -> dict[str, Any]:
+    if isinstance(model, DeployedProcess):
         kind = "processDefinition"
         members = {
-            "processDefinitionId": item.process.bpmnProcessId,
-            "processDefinitionVersion": item.process.version,
-            "processDefinitionKey": str(item.process.processDefinitionKey),
-            "resourceName": item.process.resourceName,
+            "processDefinitionId": model.id,
+            "processDefinitionVersion": model.version,
+            "processDefinitionKey": str(model.key),
+            "resourceName": model.resource_name,
         }
-    elif item.HasField("decision"):
+    elif isinstance(model, DeployedDecision):
         kind = "decisionDefinition"
         members = {
-            "decisionDefinitionId": item.decision.dmnDecisionId,
-            "name": item.decision.dmnDecisionName,
-            "version": item.decision.version,
-            "decisionDefinitionKey": str(item.decision.decisionKey),
-            "decisionRequirementsId": item.decision.dmnDecisionRequirementsId,
-            "decisionRequirementsKey": str(item.decision.decisionRequirementsKey),
+            "decisionDefinitionId": model.id,
+            "name": model.name,
+            "version": model.version,
+            "decisionDefinitionKey": str(model.key),
+            "decisionRequirementsId": model.file_id,
+            "decisionRequirementsKey": str(model.file_key),
         }
-    elif item.HasField("form"):
+    elif isinstance(model, DeployedForm):
         kind = "form"
         members = {
-            "formId": item.form.formId,
-            "version": item.form.version,
-            "formKey": str(item.form.formKey),
-            "resourceName": item.form.resourceName,
+            "formId": model.id,
+            "version": model.version,
+            "formKey": str(model.key),
+            "resourceName": model.resource_name,
         }
     else:
-        file = item.decisionRequirements
         kind = "decisionRequirements"
         members = {
-            "decisionRequirementsId": file.dmnDecisionRequirementsId,
-            "decisionRequirementsName": file.dmnDecisionRequirementsName,
-            "version": file.version,
-            "decisionRequirementsKey": str(file.decisionRequirementsKey),
-            "resourceName": file.resourceName,
+            "decisionRequirementsId": model.id,
+            "decisionRequirementsName": model.name,
+            "version": model.version,
+            "decisionRequirementsKey": str(model.key),
+            "resourceName": model.resource_name,
         }
     return {kind: {**members, "tenantId": DEFAULT_TENANT}}
 
@@ -113,13 +125,16 @@ class _DeletionBody(Body):
 
 
 @route("POST", "/resources/{key}/deletion", scopes=(Scope.DELETE_MODELS,), audit_name="delete_resource")
-async def _delete(request: RestRequest) -> dict[str, Any]:
-    deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
-    if deletes_history := request.read(_DeletionBody).delete_history:
+def _delete(request: RestRequest) -> Reply[dict[str, Any]]:
+    deletes_history = request.read(_DeletionBody).delete_history
+    if deletes_history:
         require_any(request.scopes, (Scope.ERASE,))
-    deletion.deleteHistory = deletes_history
-    response = await request.call(delete_resource, deletion)
-    return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
+    deletion = ResourceDeletion(request.key, deletes_history)
+    return request.call(delete_resource, deletion).convert(partial(_describe_deletion, request.key))
+
+
+def _describe_deletion(key: int, deleted: DeletedResource) -> dict[str, Any]:
+    return {"resourceKey": str(key), "batchOperation": deleted.batch}
 
 
 route.add(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
@@ -12,7 +13,7 @@ from flowplane_engine.node.gateway.calls.events import (
     evaluate_conditions,
     publish_message,
 )
-from flowplane_engine.node.gateway.grpc_messages import MessagePublication, PublishedMessage, SentSignal, Signal
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication, PublishedMessage, SentSignal, Signal
 from flowplane_engine.node.gateway.own_protocol import (
     ConditionEvaluation,
     MessageCorrelation,
@@ -27,8 +28,11 @@ from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
+from flowplane_engine.support.reply_chains import follow
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from flowplane_engine.node.rest.request import RestRequest
     from flowplane_engine.support.replies import Reply
 
@@ -65,7 +69,7 @@ def _describe_publication(response: PublishedMessage) -> dict[str, Any]:
 
 
 @route("POST", "/messages/correlation")
-async def _correlate(request: RestRequest) -> dict[str, Any]:
+def _correlate(request: RestRequest) -> Reply[dict[str, Any]]:
     """Give a message to an instance of each process that waits for it now, and name the first of them.
 
     The message's partition only knows who has subscribed. An instance on another one may have moved on, so it is
@@ -73,13 +77,29 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
     """
     body = request.read(_MessageBody)
     message = MessageCorrelation(body.name, str(body.correlation_key), body.stored_variables)
-    receivers: Receivers = await request.call(correlate_message, message)
+    reply = follow(request.call(correlate_message, message), partial(_complete_receivers, request, message))
+    return reply.convert(partial(_describe_correlation, message))
+
+
+def _complete_receivers(
+    request: RestRequest, message: MessageCorrelation, receivers: Receivers
+) -> Receivers | Awaitable[Receivers]:
+    if receivers.remote_subscriptions:
+        return _ask_other_partitions(request, message, receivers)
+    return receivers
+
+
+async def _ask_other_partitions(request: RestRequest, message: MessageCorrelation, receivers: Receivers) -> Receivers:
     for subscriptions in receivers.remote_subscriptions:
         for key in subscriptions:
             remote = await _deliver(request, MessageDelivery(key, message.variables, receivers.message_key), receivers)
             if remote.instance_keys:
                 receivers.instance_keys += remote.instance_keys
                 break
+    return receivers
+
+
+def _describe_correlation(message: MessageCorrelation, receivers: Receivers) -> dict[str, Any]:
     if not receivers.instance_keys:
         reason = f"No instance takes the message {message.name!r} with the correlation key {message.correlation_key!r}"
         raise Refused(f"{reason} now. A published message can wait for one.", RpcStatus.NOT_FOUND)

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.calls.deletions import delete_resource, describe_deletion
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.calls.deletions import delete_resource
+from flowplane_engine.node.gateway.grpc_messages.deployments import DeletedResource, ResourceDeletion
 from flowplane_engine.node.rest.request import read_view_response
 from flowplane_engine.protocol.messages import REST_TARGET, ClientRequest
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.node.gateway.commands import Commands
     from flowplane_engine.node.rest.request import AskView
@@ -29,15 +29,19 @@ def serve_history_deletions(commands: Commands, view: AskView) -> Commands:
     return commands.wrap({delete_resource: partial(_delete, view)})
 
 
-async def _delete(view: AskView, delete: Callable[[Any], Any], request: gateway.DeleteResourceRequest) -> Any:
+def _delete(view: AskView, delete: Callable[[Any], Any], request: ResourceDeletion) -> Awaitable[DeletedResource]:
+    if request.deletes_history:
+        return _delete_with_history(view, delete, max(request.key, 0))
+    reply: Awaitable[DeletedResource] = delete(request)
+    return reply
+
+
+async def _delete_with_history(view: AskView, delete: Callable[[Any], Any], key: int) -> DeletedResource:
     """Ask the view first, so that its refusal changes nothing, and a repeat finishes what a crash has interrupted."""
-    if not request.deleteHistory:
-        return await delete(request)
-    key = max(request.resourceKey, 0)
     if (batch := await _start_batch(view, key)) is None:
-        await delete(gateway.DeleteResourceRequest(resourceKey=key))
+        await delete(ResourceDeletion(key))
         batch = await _start_batch(view, key, is_deleted=True)
-    return describe_deletion(key, batch)
+    return DeletedResource(key, batch)
 
 
 async def _start_batch(view: AskView, key: int, *, is_deleted: bool = False) -> dict[str, str] | None:

@@ -16,7 +16,7 @@ from flowplane_engine.node.gateway.calls.instances import (
     set_variables,
 )
 from flowplane_engine.node.gateway.calls.starts import create_instance, create_with_result
-from flowplane_engine.node.gateway.grpc_messages import (
+from flowplane_engine.node.gateway.grpc_messages.instances import (
     AwaitedStart,
     IncidentResolution,
     InstanceCancellation,

@@ -15,7 +15,8 @@ from flowplane_engine.node.gateway.calls.jobs import (
     update_job_retries,
     update_job_timeout,
 )
-from flowplane_engine.node.gateway.grpc_messages import (
+from flowplane_engine.node.gateway.grpc_messages.activations import ActivatedJob, JobPoll, ListenedTask
+from flowplane_engine.node.gateway.grpc_messages.jobs import (
     JobCompletion,
     JobError,
     JobFailure,
@@ -23,19 +24,18 @@ from flowplane_engine.node.gateway.grpc_messages import (
     JobTimeoutUpdate,
     ReportedResult,
 )
-from flowplane_engine.node.gateway.job_fields import describe_kind
-from flowplane_engine.node.gateway.labels import read_labels
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
+from flowplane_engine.support.replies import Reply
+from flowplane_engine.support.reply_chains import follow
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
-    from flowplane_engine.support.replies import Reply
 
+_PLAIN_KIND: Final = {"kind": "BPMN_ELEMENT", "listenerEventType": "UNSPECIFIED", "userTask": None}
 # Clients require these members, which describe what this engine does not have.
 _CONSTANT_MEMBERS: Final = {
     "tenantId": DEFAULT_TENANT,
@@ -50,9 +50,9 @@ class _PollBody(Body):
     timeout: Int64
     max_jobs_to_activate: Int32
     worker: str = ""
-    fetch_variable: list[str] = []
+    fetch_variable: tuple[str, ...] = ()
     request_timeout: Int64 = 0
-    tenant_ids: list[str] = []
+    tenant_ids: tuple[str, ...] = ()
     tenant_filter: str = ""
     with_lease: bool = False
 
@@ -125,44 +125,57 @@ class _JobChangeBody(Body):
 @route("POST", "/jobs/activation")
 async def _activate(request: RestRequest) -> dict[str, Any]:
     body = request.read(_PollBody)
-    poll = gateway.ActivateJobsRequest(
+    poll = JobPoll(
         type=body.type,
         worker=body.worker or "unnamed",
-        timeout=body.timeout,
-        maxJobsToActivate=body.max_jobs_to_activate,
-        fetchVariable=body.fetch_variable,
-        requestTimeout=body.request_timeout,
-        tenantIds=body.tenant_ids,
-        withLease=body.with_lease,
+        timeout_ms=body.timeout,
+        variable_names=body.fetch_variable,
+        tenant_ids=body.tenant_ids,
+        limit=body.max_jobs_to_activate,
+        wait_ms=body.request_timeout,
+        with_lease=body.with_lease,
     )
     async with aclosing(request.commands.activate_jobs(poll)) as responses:
         return {"jobs": [_describe(job) async for response in responses for job in response.jobs]}
 
 
-def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
-    tags, business_id = read_labels(job)
-    return {
+def _describe(job: ActivatedJob) -> dict[str, Any]:
+    described: dict[str, Any] = {
         "jobKey": str(job.key),
         "type": job.type,
-        "processInstanceKey": str(job.processInstanceKey),
-        "rootProcessInstanceKey": job.rootProcessInstanceKey or str(job.processInstanceKey),
-        "tags": tags,
-        "businessId": write_business_id(business_id),
-        "processDefinitionId": job.bpmnProcessId,
-        "processDefinitionVersion": job.processDefinitionVersion,
-        "processDefinitionKey": str(job.processDefinitionKey),
-        "elementId": job.elementId,
-        "elementInstanceKey": str(job.elementInstanceKey),
-        "customHeaders": msgspec.Raw(job.customHeaders),
+        "processInstanceKey": str(job.instance_key),
+        "rootProcessInstanceKey": str(job.root_key or job.instance_key),
+        "tags": job.tags,
+        "businessId": write_business_id(job.business_id),
+        "processDefinitionId": job.process_id,
+        "processDefinitionVersion": job.process_version,
+        "processDefinitionKey": str(job.process_key),
+        "elementId": job.element_id,
+        "elementInstanceKey": str(job.element_instance_key),
+        "customHeaders": msgspec.Raw(job.headers),
         "worker": job.worker,
         "retries": job.retries,
-        "priority": job.jobPriority,
-        "jobLeaseToken": job.jobLeaseToken or None,
+        "priority": job.priority,
+        "jobLeaseToken": job.lease or None,
         "deadline": job.deadline,
         "variables": msgspec.Raw(job.variables),
-        **describe_kind(job),
+        **_PLAIN_KIND,
         **_CONSTANT_MEMBERS,
     }
+    if job.kind:
+        described["kind"] = job.kind.name
+        described["listenerEventType"] = job.listener_event.name
+    if job.user_task is not None:
+        described["userTask"] = _describe_task(job.user_task)
+    return described
+
+
+def _describe_task(task: ListenedTask) -> dict[str, Any]:
+    described: dict[str, Any] = msgspec.to_builtins(task)
+    described["userTaskKey"] = str(task.user_task_key)
+    if task.form_key is not None:
+        described["formKey"] = str(task.form_key)
+    return described
 
 
 @route("POST", "/jobs/{key}/completion")
@@ -194,7 +207,7 @@ def _throw_error(request: RestRequest) -> Reply[None]:
 
 
 @route("PATCH", "/jobs/{key}")
-async def _change(request: RestRequest) -> None:
+def _change(request: RestRequest) -> Reply[None]:
     body = request.read(_JobChangeBody)
     changes = body.changeset
     if changes.retries is None and changes.timeout is None:
@@ -202,7 +215,14 @@ async def _change(request: RestRequest) -> None:
     # These are two commands, so nothing must be left that refuses only the second.
     if changes.retries is not None and changes.retries < 1:
         raise invalid_argument(f"Retries must be above 0, not {changes.retries}.")
-    if changes.timeout is not None:
-        await request.call(update_job_timeout, JobTimeoutUpdate(request.key, changes.timeout, body.job_lease_token))
-    if changes.retries is not None:
-        await request.call(update_job_retries, JobRetriesUpdate(request.key, changes.retries, body.job_lease_token))
+    if changes.timeout is None:
+        return _update_retries(request, body)
+    timeout = JobTimeoutUpdate(request.key, changes.timeout, body.job_lease_token)
+    return follow(request.call(update_job_timeout, timeout), lambda _: _update_retries(request, body))
+
+
+def _update_retries(request: RestRequest, body: _JobChangeBody) -> Reply[None]:
+    if body.changeset.retries is None:
+        return Reply(None, None)
+    retries = JobRetriesUpdate(request.key, body.changeset.retries, body.job_lease_token)
+    return request.call_for_no_content(update_job_retries, retries)

@@ -9,7 +9,7 @@ import msgspec
 from flowplane_engine.core.commands.modification import Activation, Modification, Move
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.calls.instances import apply_modification, migrate_instance
-from flowplane_engine.node.gateway.grpc_messages import InstanceMigration
+from flowplane_engine.node.gateway.grpc_messages.instances import InstanceMigration
 from flowplane_engine.node.gateway.own_protocol import InstanceModification
 from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router

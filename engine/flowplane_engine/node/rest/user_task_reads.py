@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -24,7 +25,7 @@ from flowplane_engine.node.gateway.calls.user_tasks import (
     search_task_variables,
     search_user_tasks,
 )
-from flowplane_engine.node.gateway.own_protocol import PartitionSearch, VariableSearch
+from flowplane_engine.node.gateway.own_protocol import Lookup, PartitionSearch, VariableSearch
 from flowplane_engine.node.gateway.statuses import to_rpc_error
 from flowplane_engine.node.rest.deployments import look_up
 from flowplane_engine.node.rest.forwarding import search_view
@@ -34,10 +35,14 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 from flowplane_engine.protocol.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
+from flowplane_engine.support.reply_chains import follow, follow_outcome
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.node.rest.request import RestHandler
     from flowplane_engine.node.server.http import HttpResponse
+    from flowplane_engine.support.replies import Reply
 
 # A view that is down, rebuilding or behind keeps a task list waiting at least this long.
 _VIEW_SECONDS: Final = 2.0
@@ -67,23 +72,30 @@ async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
 def _by_state(if_open: RestHandler, if_ended: RestHandler) -> RestHandler:
     """Return a handler that asks the task's partition first, which finds it by its key and never lags."""
 
-    async def handle(request: RestRequest) -> Any:
+    def choose(request: RestRequest, read_open: Callable[[], object]) -> object:
         try:
-            return await if_open(request)
+            return read_open()
         except (CommandRejected, Refused) as error:
             status = (error if isinstance(error, Refused) else to_rpc_error(error)).rpc_status
             if status is not RpcStatus.NOT_FOUND or request.view is None:
                 raise
-        return await if_ended(request)
+        return if_ended(request)
+
+    def handle(request: RestRequest) -> Reply[Any]:
+        return follow_outcome(if_open(request), partial(choose, request))
 
     return handle
 
 
-async def _search_open_variables(request: RestRequest) -> dict[str, Any]:
+def _search_open_variables(request: RestRequest) -> Reply[dict[str, Any]]:
     # The cursor may be the view's, so whether the task is open comes before whether the search is valid.
-    await look_up(get_user_task)(request)
+    return follow(request.call(get_user_task, Lookup(request.key)), lambda _: _search_variables(request))
+
+
+def _search_variables(request: RestRequest) -> Reply[dict[str, Any]]:
     search = read_search(request, VARIABLE_FILTERS, VARIABLE_COLUMNS)
-    return describe_page([await request.call(search_task_variables, VariableSearch(request.key, search))], search)
+    reply = request.call(search_task_variables, VariableSearch(request.key, search))
+    return reply.convert(lambda matches: describe_page([matches], search))
 
 
 async def _get_ended_form(request: RestRequest) -> Any:

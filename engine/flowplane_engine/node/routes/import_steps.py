@@ -20,10 +20,10 @@ from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.request import History
 from flowplane_engine.node.gateway.calls.deletions import delete_resource
 from flowplane_engine.node.gateway.calls.imports import decide_import, run_import
+from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
 from flowplane_engine.node.gateway.imports import commands
 from flowplane_engine.node.gateway.imports.dispatch import WORK_SECONDS
 from flowplane_engine.node.gateway.own_protocol import ImportCall
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.routes import import_documents, import_files
 from flowplane_engine.node.routes.migration_checks import READER
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
@@ -143,7 +143,7 @@ class ImportSteps:
             deadline = time.monotonic() + WORK_SECONDS
             # Deleting the latest version first would arm the start events of the one before.
             for key in first.version_keys if first.status and first.status.id == self._import_id else ():
-                await self._commands.run(delete_resource, gateway.DeleteResourceRequest(resourceKey=key))
+                await self._commands.run(delete_resource, ResourceDeletion(key))
                 if time.monotonic() > deadline:
                     return progress
         await self._run(commands.Close())

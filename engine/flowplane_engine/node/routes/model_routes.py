@@ -14,8 +14,8 @@ from flowplane_engine.languages.bpmn.warnings import WarningCode
 from flowplane_engine.node.gateway.calls import deletions
 from flowplane_engine.node.gateway.calls.deployments import deploy_previewed
 from flowplane_engine.node.gateway.catching_up import catch_up
+from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.routes.migration_checks import READER, check_instances
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
@@ -159,7 +159,7 @@ async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
 
     Its history stays. Returns 409 while it has running instances.
     """
-    await request.commands.run(deletions.delete_resource, gateway.DeleteResourceRequest(resourceKey=request.key))
+    await request.commands.run(deletions.delete_resource, ResourceDeletion(request.key))
     return {"resource_key": str(request.key)}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
@@ -16,9 +17,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.node.gateway.commands import Commands
+    from flowplane_engine.node.gateway.grpc_messages.deployments import DeployedModels
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.protocol.connectors import ReadModels
+    from flowplane_engine.support.replies import Reply
 
 _PAGE_BYTES: Final = 512 * 1024
 SWITCHED_OFF: Final = ModelWarning(
@@ -93,18 +96,13 @@ def uses_connectors(file: bytes) -> bool:
 def warn_while_off(commands: Commands, is_on: Callable[[], bool]) -> Commands:
     """Return commands whose deployments warn while the connectors are off. The core does not know that setting."""
 
-    def warn(response: Any, files: list[tuple[str, bytes]]) -> Any:
+    def warn(files: list[tuple[str, bytes]], response: DeployedModels) -> DeployedModels:
         names = [name for name, file in files if uses_connectors(file)]
         if names and not is_on():
             add_warnings(response, ((name, SWITCHED_OFF) for name in names))
         return response
 
-    async def warn_of_resources(deploy: Callable[[Any], Any], request: Any) -> Any:
-        response = await deploy(request)
-        return warn(response, [(resource.name, resource.content) for resource in request.resources])
+    def deploy_and_warn(deploy: Callable[[Any], Reply[Any]], request: Any) -> Reply[DeployedModels]:
+        return deploy(request).convert(partial(warn, request.files))
 
-    async def warn_of_processes(deploy: Callable[[Any], Any], request: Any) -> Any:
-        response = await deploy(request)
-        return warn(response, [(process.name, process.definition) for process in request.processes])
-
-    return commands.wrap({deploy_resources: warn_of_resources, deploy_processes: warn_of_processes})
+    return commands.wrap({deploy_resources: deploy_and_warn, deploy_processes: deploy_and_warn})

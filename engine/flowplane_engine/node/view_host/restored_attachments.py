@@ -19,10 +19,16 @@ def hold_downloads(commands: Commands, view: AskView, may_have_erased_data: Call
     """Return commands that wait until the view lists documents, which it does only after applying the erasures."""
     is_open = False
 
-    async def find(run: Callable[[Any], Any], request: Any) -> Any:
+    def find(run: Callable[[Any], Any], request: Any) -> Any:
         nonlocal is_open
         if not is_open and may_have_erased_data():
-            await read_view_response(await view(ClientRequest("GET", "documents?limit=1", b"", None)))
+            return find_after_view(run, request)
+        is_open = True
+        return run(request)
+
+    async def find_after_view(run: Callable[[Any], Any], request: Any) -> Any:
+        nonlocal is_open
+        await read_view_response(await view(ClientRequest("GET", "documents?limit=1", b"", None)))
         is_open = True
         return await run(request)
 

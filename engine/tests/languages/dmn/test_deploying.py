@@ -10,7 +10,7 @@ from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.tables import files
 from flowplane_engine.languages.dmn.reader import read_file, restore_file
 from flowplane_engine.node.gateway.calls.deployments import deploy_resources
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.deployments import Deployment
 from tests.languages.dmn.build import DISCOUNT, decision, decisions, literal
 
 
@@ -25,11 +25,9 @@ def test_a_table_is_checked_once_and_a_large_one_in_another_thread(monkeypatch, 
     )
     partition = Mock(take_turn=lambda _: asyncio.sleep(0), engine=Engine(), host=StaticHost(), submit=submit)
     partition.handler_values = {}
-    request = gateway.DeployResourceRequest(
-        resources=[gateway.Resource(name="a.dmn", content=DISCOUNT + b" " * padding)]
-    )
+    request = Deployment([("a.dmn", DISCOUNT + b" " * padding)])
     for _ in range(2):
-        assert asyncio.run(deploy_resources.handler(partition, request)).deployments[0].decision.version == 1
+        assert asyncio.run(deploy_resources.handler(partition, request)).models[0].version == 1
     assert [it == threading.get_ident() for it in threads] == [is_in_own_thread]
 
 

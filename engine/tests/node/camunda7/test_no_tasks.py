@@ -27,7 +27,7 @@ runpy.run_module("flowplane_engine", run_name="__main__")
 
 @pytest.fixture(scope="module")
 def waits(tmp_path_factory):
-    """A file with a line for each request: `Task` if it has created one, and otherwise `Future`."""
+    """A file with a line for each wait of a request: `Task` if it has created one, and otherwise `Future`."""
     return tmp_path_factory.mktemp("no_tasks") / "waits"
 
 
@@ -90,3 +90,30 @@ def test_the_commands_on_tasks_variables_and_instances_create_no_task(node, api,
 
     assert [response.text for response in responses if not response.is_success] == []
     assert waits.read_text().split() == ["Future"] * len(responses)
+
+
+def test_claims_instructions_signals_and_simple_reads_create_no_task(node, api, waits, name):
+    api.deploy(model(name, REVIEW, external(name)))
+    instance = api.start(name)
+    with Rest(node.port) as rest:
+        (found,) = rest.post("user-tasks/search", filter={"processInstanceKey": instance})["items"]
+    task = found["userTaskKey"]
+    instruction = {"type": "startBeforeActivity", "activityId": found["elementId"], "variables": values(amount=1)}
+    waits.unlink()
+
+    responses = [
+        api.send("GET", "version"),
+        api.send("GET", "engine"),
+        api.send("GET", f"process-definition/key/{name}/form-variables"),
+        api.send("POST", f"process-definition/key/{name}/start", json={"startInstructions": [instruction]}),
+        api.send("POST", f"process-instance/{instance}/modification", json={"instructions": [instruction]}),
+        api.send("POST", "signal", json={"name": name}),
+        api.send("POST", f"task/{task}/claim", json={"userId": "ada"}),
+    ]
+    lost_claim = api.send("POST", f"task/{task}/claim", json={"userId": "bob"})
+    no_details = api.send("GET", f"external-task/{instance}/errorDetails")
+
+    assert [response.text for response in responses if not response.is_success] == []
+    assert lost_claim.json()["type"] == "TaskAlreadyClaimedException"
+    assert no_details.status_code == 404
+    assert set(waits.read_text().split()) == {"Future"}

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 from flowplane_engine.node.gateway.calls.deletions import delete_resource
 from flowplane_engine.node.gateway.commands import Commands
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions
 from flowplane_engine.node.server.http import describe_refusal
 from flowplane_engine.protocol.messages import Response
@@ -23,7 +23,7 @@ def test_a_failure_before_and_after_the_deletion_can_be_retried(answers, message
     commands = serve_history_deletions(commands, AsyncMock(side_effect=responses))
 
     async def delete_with_history():
-        await commands.run(delete_resource, gateway.DeleteResourceRequest(deleteHistory=True))
+        await commands.run(delete_resource, ResourceDeletion(0, deletes_history=True))
 
     with pytest.raises(Refused) as raised:
         asyncio.run(delete_with_history())

@@ -1,8 +1,8 @@
 """Fields from later protocol versions are served, or rejected if they would change execution."""
 
 import pytest
-from flowplane_engine.node.gateway.calls.deletions import describe_deletion
-from flowplane_engine.node.gateway.grpc_messages import JobCompletion, ReportedResult
+from flowplane_engine.node.gateway.grpc_messages.deployments import DeletedResource
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobCompletion, ReportedResult
 from flowplane_engine.node.gateway.protocol import gateway
 from grpc import StatusCode
 from pyzeebe.proto import gateway_pb2 as pb
@@ -114,7 +114,7 @@ def test_pyzeebe_keeps_its_own_classes():
             field(3, field(2, field(2, b"") + field(3, b"a") + field(4, b""))),
         ),
         (
-            describe_deletion(7, {"batchOperationKey": "8", "batchOperationType": "DELETE_PROCESS_INSTANCE"}),
+            DeletedResource(7, {"batchOperationKey": "8", "batchOperationType": "DELETE_PROCESS_INSTANCE"}),
             field(1, b"7") + field(2, field(1, b"8") + b"\x10\x04"),
         ),
     ],

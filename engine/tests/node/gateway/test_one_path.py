@@ -72,6 +72,8 @@ def test_the_common_calls_of_grpc_create_no_task(harness, rest):
     gateway.CreateProcessInstanceWithResult(pb.CreateProcessInstanceWithResultRequest(request=start))
     gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job_key))
     gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey="a"))
+    gateway.BroadcastSignal(pb.BroadcastSignalRequest(signalName="closed"))
+    gateway.Topology(pb.TopologyRequest())
 
     assert tasks == []
 
@@ -83,8 +85,15 @@ def test_the_common_requests_of_rest_create_no_task(harness, rest):
 
     rest.post("process-instances", processDefinitionId="quick")
     rest.post("process-instances", processDefinitionId="quick", awaitCompletion=True)
+    rest.http.patch(f"jobs/{job_key}", json={"changeset": {"retries": 2, "timeout": 60_000}}).raise_for_status()
     rest.post(f"jobs/{job_key}/completion")
+    rest.post("messages/correlation", name="paid", correlationKey="a")
     rest.post("messages/publication", name="paid", correlationKey="a")
+    rest.post("signals/broadcast", signalName="closed")
+    rest.post("expression/evaluation", expression="=1")
+    rest.post("cluster-variables/global", name="region", value="eu")
+    rest.post("cluster-variables/search")
+    rest.http.get("topology").raise_for_status()
     key = rest.post("process-instances", processDefinitionId="process")["processInstanceKey"]
     rest.post(f"process-instances/{key}/suspension")
     rest.post(f"process-instances/{key}/resumption")

@@ -3,15 +3,12 @@
 import asyncio
 from contextlib import suppress
 
-from flowplane_engine.node.gateway.grpc_messages import (
-    InstanceStart,
-    JobCompletion,
-    MessagePublication,
-    Signal,
-    VariablesWrite,
-)
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.node.gateway.grpc_messages.deployments import Deployment
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication, Signal
+from flowplane_engine.node.gateway.grpc_messages.instances import InstanceStart, VariablesWrite
+from flowplane_engine.node.gateway.grpc_messages.jobs import JobCompletion
 from flowplane_engine.node.gateway.own_protocol import SuspensionChange
-from flowplane_engine.node.gateway.protocol import gateway
 from tests.simulation.cases import REFUSALS
 from tests.simulation.generated.histories import find_job
 from tests.simulation.loop import sleep_until
@@ -28,9 +25,9 @@ class Clients:
 
     async def deploy(self, models):
         files = [file for model in models for file in model.files.items()]
-        resources = [gateway.Resource(name=f"{process_id}.bpmn", content=content) for process_id, content in files]
+        resources = [(f"{process_id}.bpmn", content) for process_id, content in files]
         if resources:
-            request = gateway.DeployResourceRequest(resources=resources, dialect=b"detect")
+            request = Deployment(resources, dialect=DialectChoice.DETECT)
             await self._cluster.cells[1].call("DeployResource", request)
 
     async def send(self, model, command):

@@ -9,8 +9,13 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.commands.job_leases import check_lease_support
 from flowplane_engine.node.errors import CommandFailed, Unavailable
 from flowplane_engine.node.gateway.declaration import waiting_command
+from flowplane_engine.node.gateway.grpc_messages.activations import (
+    ActivatedJob,
+    ActivatedJobs,
+    JobPoll,
+    JobSubscription,
+)
 from flowplane_engine.node.gateway.job_requests import PUSHED_JOBS, check_worker, read_request, read_wait_ms
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     AnyPartition,
 )
@@ -24,22 +29,22 @@ if TYPE_CHECKING:
 
 @waiting_command(
     "ActivateJobs",
-    gateway.ActivateJobsRequest,
-    gateway.ActivateJobsResponse,
+    JobPoll,
+    ActivatedJobs,
     home=AnyPartition(),
     scope=Scope.WORK_JOBS,
     takes_turn=False,
 )
-async def poll_jobs(partition: Partition, request: gateway.ActivateJobsRequest) -> gateway.ActivateJobsResponse:
+async def poll_jobs(partition: Partition, request: JobPoll) -> ActivatedJobs:
     """Return one partition's jobs as soon as there are any, or none when the request times out."""
     wait_ms = read_wait_ms(request)
-    if request.withLease:
+    if request.with_lease:
         check_lease_support(partition.host.find_common_format())
-    if request.maxJobsToActivate == 0:
+    if request.limit == 0:
         # Unusual, but clients may request this and expect an empty response.
-        return gateway.ActivateJobsResponse()
-    jobs = await partition.jobs.poll(read_request(request, request.maxJobsToActivate, wait_ms))
-    return gateway.ActivateJobsResponse(jobs=jobs)
+        return ActivatedJobs()
+    jobs = await partition.jobs.poll(read_request(request, request.limit, wait_ms))
+    return ActivatedJobs(jobs)
 
 
 class PartitionJobs:
@@ -48,20 +53,20 @@ class PartitionJobs:
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
 
-    async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
+    async def activate(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
         response = await poll_jobs.handler(self._partition, request)
         if response.jobs:
             with self._releasing_unsent(response.jobs):
                 yield response
 
-    def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
+    def stream(self, request: JobSubscription) -> AsyncGenerator[ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
-        check_worker(request.type, request.worker, request.timeout, request.tenantIds)
+        check_worker(request)
         return self._partition.jobs.stream(read_request(request, PUSHED_JOBS))
 
     @contextmanager
-    def _releasing_unsent(self, jobs: Sequence[gateway.ActivatedJob]) -> Iterator[None]:
+    def _releasing_unsent(self, jobs: Sequence[ActivatedJob]) -> Iterator[None]:
         """Release jobs immediately if their worker disconnects before they are sent."""
         try:
             yield

@@ -5,10 +5,8 @@ from __future__ import annotations
 import asyncio
 import hmac
 import time
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.node.gateway.declaration import command, waiting_command
 from flowplane_engine.node.gateway.own_protocol import (
@@ -27,10 +25,9 @@ from flowplane_engine.node.gateway.routing import (
     FirstPartition,
 )
 from flowplane_engine.node.settings import token_version_of
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from flowplane_engine.core.records.attachment_rows import Attachment
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.partition import Partition
@@ -103,57 +100,49 @@ def find_attachment(partition: Partition, request: AttachmentLookup) -> Attachme
     return AttachmentFound(found, now, takes_first_audience=True)
 
 
-@waiting_command("FollowAttachmentLink", AttachmentLink, AttachmentFound, home=FirstPartition())
-async def follow_attachment_link(partition: Partition, link: AttachmentLink) -> AttachmentFound:
+@command("FollowAttachmentLink", AttachmentLink, AttachmentFound, home=FirstPartition())
+def follow_attachment_link(partition: Partition, link: AttachmentLink) -> AttachmentFound | Reply[AttachmentFound]:
     """Refuse without waiting for the disk: in a cluster the wait writes to the log, and links need no token."""
-    found = _get(partition, link.key)
+    found = _get(partition.engine.state, link.key)
     is_signed = found and any(
         hmac.compare_digest(sign_link(found, link.expires_at, audience), link.signature)
         for audience in {*link.audiences, *map(find_former_audience, link.audiences)}
     )
     if not (found and is_signed and partition.read_ms() < link.expires_at):
-        raise invalid_link()
-    await partition.wait_for_disk()
+        return Reply(None, error=invalid_link())
     return AttachmentFound(found)
 
 
-@waiting_command("ReadAttachment", PieceTransfer, Found, home=FirstPartition())
-async def read_attachment(partition: Partition, request: PieceTransfer) -> Found:
-    """The caller has found the attachment on disk, and its pieces never change."""
-    found = _get(partition, request.key)
+@command("ReadAttachment", PieceTransfer, Found, home=FirstPartition())
+def read_attachment(partition: Partition, request: PieceTransfer) -> Reply[Found]:
+    """Respond without waiting for the disk: the caller has found the attachment there, and its pieces never change."""
+    state = partition.engine.state
+    found = _get(state, request.key)
     if found is None or not found.key < request.piece_key < found.next_piece_key:
         raise CommandRejected(RejectionCode.NOT_FOUND, "The document was deleted during its download.")
-    with _peeking(
-        partition,
-    ) as state:
-        return Found(state.attachments.read_piece(request.piece_key))
+    return Reply(None, Found(state.attachments.read_piece(request.piece_key)))
 
 
-def _get(partition: Partition, key: int) -> Attachment | None:
-    with _peeking(
-        partition,
-    ) as state:
-        found = state.attachments.get(key)
+def _get(state: State, key: int) -> Attachment | None:
+    found = state.attachments.get(key)
     # A deleted attachment has no secret any more, so anybody could sign a link to it.
     return found if found and found.id else None
 
 
-@contextmanager
-def _peeking(partition: Partition) -> Iterator[State]:
-    """Give the state as `Partition.reading` does, but without waiting for the disk."""
-    partition.check_leading()
-    try:
-        yield partition.engine.state
-    except PagesFailed:
-        # The next batch meets the failure too, and has the page file rebuilt.
-        partition.request_commit()
-        raise
-
-
-@waiting_command("DeleteAttachments", AttachmentRemoval, Removed, home=FirstPartition())
-async def delete_attachments(partition: Partition, request: AttachmentRemoval) -> Removed:
+@command("DeleteAttachments", AttachmentRemoval, Removed, home=FirstPartition())
+def delete_attachments(partition: Partition, request: AttachmentRemoval) -> Removed | Reply[Removed]:
     names = list(request.names)
-    count = 0
+    if not names:
+        return Removed(0, [], 0)
+    count = partition.begin(partition.engine.delete_attachments, names, is_finishing=True)
+    if names:
+        return Reply(_delete_rest(partition, names, count))
+    return Removed(count, [], 0)
+
+
+async def _delete_rest(partition: Partition, names: list[int | str], count: int) -> Removed:
+    """Each batch takes only some of the names from the list."""
+    await partition.wait_for_disk()
     while names:
         count += await partition.submit(partition.engine.delete_attachments, names, is_finishing=True)
     return Removed(count, [], 0)

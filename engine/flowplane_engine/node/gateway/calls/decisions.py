@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.feel import encode_json
-from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, read_variables
+from flowplane_engine.node.gateway.arguments import check_tenant, read_variables
 from flowplane_engine.node.gateway.declaration import Timing, command
-from flowplane_engine.node.gateway.grpc_messages import DecisionEvaluation
-from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.grpc_messages.decisions import (
+    DecisionEvaluation,
+    DecisionResult,
+    DecisionStep,
+    EvaluatedInput,
+    EvaluatedOutput,
+    MatchedRule,
+)
 from flowplane_engine.node.gateway.routing import (
     AnyPartition,
 )
@@ -30,14 +38,14 @@ def _classify(_partition: Partition, request: DecisionEvaluation) -> Hashable:
 @command(
     "EvaluateDecision",
     DecisionEvaluation,
-    gateway.EvaluateDecisionResponse,
+    DecisionResult,
     home=AnyPartition(),
     scope=Scope.WRITE_INSTANCES,
     kind=_classify,
     timing=Timing.DURATION,
     yields_to_view=True,
 )
-def evaluate_decision(partition: Partition, request: DecisionEvaluation) -> gateway.EvaluateDecisionResponse:
+def evaluate_decision(partition: Partition, request: DecisionEvaluation) -> DecisionResult:
     """Evaluate a decision. The protocol reports a failed evaluation in the response, not as an error."""
     check_tenant(request.tenant_id)
     variables = read_variables(request.variables)
@@ -49,48 +57,54 @@ def evaluate_decision(partition: Partition, request: DecisionEvaluation) -> gate
         variables,
         is_finishing=True,
     )
-    response = gateway.EvaluateDecisionResponse(
-        decisionKey=decision.key,
-        decisionId=decision.id,
-        decisionName=decision.name,
-        decisionVersion=decision.version,
-        decisionRequirementsId=decision.file.id,
-        decisionRequirementsKey=decision.file.key,
-        decisionOutput=_as_json(evaluation.result),
-        evaluatedDecisions=map(_describe, evaluation.decisions),
-        failureMessage=evaluation.failure,
-        tenantId=DEFAULT_TENANT,
-        decisionInstanceKey=key,
+    result = DecisionResult(
+        decision_key=decision.key,
+        decision_id=decision.id,
+        decision_name=decision.name,
+        decision_version=decision.version,
+        decision_output=_as_json(evaluation.result),
+        file_id=decision.file.id,
+        file_key=decision.file.key,
+        evaluation_key=key,
+        steps=[_describe(evaluated) for evaluated in evaluation.decisions],
     )
     if evaluation.failure:
-        response.failedDecisionId = evaluation.decisions[-1].decision.id
-    if response.ByteSize() > MAX_RESPONSE_BYTES:
+        result.failure_message = evaluation.failure
+        result.failed_decision_id = evaluation.decisions[-1].decision.id
+    if _is_too_large(result):
         # Clients refuse a larger response, and the explanation repeats the values.
-        response.ClearField("evaluatedDecisions")
-    return response
+        result.steps = []
+    return result
 
 
-def _describe(evaluated: EvaluatedDecision) -> gateway.EvaluatedDecision:
+def _is_too_large(result: DecisionResult) -> bool:
+    """The size in gRPC counts. It is below that in MessagePack, which has the members' names and is quicker to find."""
+    if len(msgspec.msgpack.encode(result)) <= MAX_RESPONSE_BYTES:
+        return False
+    return len(result.SerializeToString()) > MAX_RESPONSE_BYTES
+
+
+def _describe(evaluated: EvaluatedDecision) -> DecisionStep:
     decision = evaluated.decision
     table = evaluated.decision.logic
-    described = gateway.EvaluatedDecision(
-        decisionKey=decision.key,
-        decisionId=decision.id,
-        decisionName=decision.name,
-        decisionVersion=decision.version,
-        decisionType="LITERAL_EXPRESSION",
-        decisionOutput=_as_json(evaluated.result),
-        tenantId=DEFAULT_TENANT,
+    step = DecisionStep(
+        decision_key=decision.key,
+        decision_id=decision.id,
+        decision_name=decision.name,
+        decision_version=decision.version,
+        decision_output=_as_json(evaluated.result),
+        decision_type="LITERAL_EXPRESSION",
     )
     if isinstance(table, Table):
-        described.decisionType = "DECISION_TABLE"
+        step.decision_type = "DECISION_TABLE"
         for column, value in zip(table.inputs, evaluated.inputs, strict=False):
-            described.evaluatedInputs.add(inputId=column.id, inputName=column.label, inputValue=_as_json(value))
+            step.evaluated_inputs.append(EvaluatedInput(column.id, column.label, _as_json(value)))
         for rule, values in evaluated.matches:
-            outputs = described.matchedRules.add(ruleId=rule.id, ruleIndex=rule.number).evaluatedOutputs
+            matched = MatchedRule(rule.id, rule.number)
             for output, value in zip(table.outputs, values, strict=False):
-                outputs.add(outputId=output.id, outputName=output.label, outputValue=_as_json(value))
-    return described
+                matched.evaluated_outputs.append(EvaluatedOutput(output.id, output.label, _as_json(value)))
+            step.matched_rules.append(matched)
+    return step
 
 
 def _as_json(value: Any) -> str:

@@ -7,11 +7,10 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.commands.deletions import check_unused
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT
-from flowplane_engine.node.gateway.arguments import refuse_field
 from flowplane_engine.node.gateway.authors import find_author
 from flowplane_engine.node.gateway.declaration import Partitions, command
+from flowplane_engine.node.gateway.grpc_messages.deployments import DeletedResource, ResourceDeletion
 from flowplane_engine.node.gateway.own_protocol import DeploymentRemoval, Done, Lookup
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     AllPartitions,
     FirstPartition,
@@ -22,15 +21,14 @@ from flowplane_engine.protocol.requests import Scope
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
-_BATCH_TYPES: Final = {"DELETE_PROCESS_INSTANCE": 4, "DELETE_DECISION_INSTANCE": 9}
 _NO_HISTORY: Final = "This engine runs without a history, and nothing was done. Leave deleteHistory out."
 
 
-async def _check_resource(partitions: Partitions, request: gateway.DeleteResourceRequest) -> None:
+async def _check_resource(partitions: Partitions, request: ResourceDeletion) -> None:
     if partitions.node.find_common_format() < CONTROLS_FORMAT:
         reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
         raise Refused(reason, RpcStatus.UNAVAILABLE)
-    await _check_other_partitions(partitions, request.resourceKey)
+    await _check_other_partitions(partitions, request.key)
 
 
 async def _check_deployment(partitions: Partitions, request: DeploymentRemoval) -> None:
@@ -46,8 +44,8 @@ async def _check_other_partitions(partitions: Partitions, key: int) -> None:
             await partitions.call_at(partition, check_version_unused, Lookup(key))
 
 
-def _list_resource_key(response: gateway.DeleteResourceResponse) -> set[int]:
-    return {int(response.resourceKey)}
+def _list_resource_key(response: DeletedResource) -> set[int]:
+    return {response.key}
 
 
 def _list_version_keys(response: DeploymentRemoval) -> set[int]:
@@ -56,23 +54,24 @@ def _list_version_keys(response: DeploymentRemoval) -> set[int]:
 
 @command(
     "DeleteResource",
-    gateway.DeleteResourceRequest,
-    gateway.DeleteResourceResponse,
+    ResourceDeletion,
+    DeletedResource,
     home=AllPartitions(_list_resource_key),
     scope=Scope.DELETE_MODELS,
     check=_check_resource,
 )
-def delete_resource(partition: Partition, request: gateway.DeleteResourceRequest) -> gateway.DeleteResourceResponse:
+def delete_resource(partition: Partition, request: ResourceDeletion) -> DeletedResource:
     """Delete a version of a process, a DMN file or a form."""
-    refuse_field(request, "deleteHistory", _NO_HISTORY)
+    if request.deletes_history:
+        raise Refused(_NO_HISTORY, RpcStatus.UNIMPLEMENTED)
     partition.begin(
         partition.engine.delete_resource,
-        request.resourceKey,
+        request.key,
         partition.host.find_common_format(),
         author=find_author(),
         is_finishing=True,
     )
-    return describe_deletion(request.resourceKey)
+    return DeletedResource(request.key)
 
 
 @command(
@@ -95,21 +94,3 @@ def check_version_unused(partition: Partition, request: Lookup) -> Done:
     state = partition.engine.state
     check_unused(state, request.key)
     return Done()
-
-
-def describe_deletion(key: int, batch: dict[str, str] | None = None) -> gateway.DeleteResourceResponse:
-    """Return the response, with a batch operation as REST describes it."""
-    response = gateway.DeleteResourceResponse(resourceKey=str(key))
-    if batch:
-        response.batchOperation.batchOperationKey = batch["batchOperationKey"]
-        response.batchOperation.batchOperationType = _BATCH_TYPES[batch["batchOperationType"]]
-    return response
-
-
-def read_deletion_batch(response: gateway.DeleteResourceResponse) -> dict[str, str] | None:
-    """Return a response's batch operation as REST describes it."""
-    batch = response.batchOperation
-    if not batch.batchOperationKey:
-        return None
-    (kind,) = (name for name, number in _BATCH_TYPES.items() if number == batch.batchOperationType)
-    return {"batchOperationKey": batch.batchOperationKey, "batchOperationType": kind}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -16,9 +15,20 @@ from flowplane_engine.core.records.requests import AddForm
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process
-from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
+from flowplane_engine.node.gateway.arguments import check_tenant, invalid_argument
 from flowplane_engine.node.gateway.authors import find_author
 from flowplane_engine.node.gateway.declaration import Partitions, waiting_command
+from flowplane_engine.node.gateway.grpc_messages.deployments import (
+    DeployedDecision,
+    DeployedDecisionFile,
+    DeployedForm,
+    DeployedModel,
+    DeployedModels,
+    DeployedProcess,
+    DeployedProcesses,
+    Deployment,
+    ProcessDeployment,
+)
 from flowplane_engine.node.gateway.own_protocol import (
     DeployedVersion,
     DeployedVersions,
@@ -26,7 +36,6 @@ from flowplane_engine.node.gateway.own_protocol import (
     PreviewedDeployment,
 )
 from flowplane_engine.node.gateway.per_partition import PerPartition
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     AllPartitions,
 )
@@ -35,10 +44,9 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator, Sequence
+    from collections.abc import Hashable, Sequence
 
     from flowplane_engine.core.engine import Deployed
-    from flowplane_engine.languages.dmn.model import Decision
     from flowplane_engine.node.partitions.partition import Partition
 
 # Beside a thread that computes, each of the node's system calls waits for the interpreter's lock. That delays other
@@ -51,12 +59,12 @@ _UNCONFIRMED: Final = "The deployment is stored, but not on all partitions yet. 
 _CHECKING: Final = PerPartition(lambda _: asyncio.Lock())
 
 
-def _has_decisions(_partition: Partition, request: gateway.DeployResourceRequest) -> Hashable:
+def _has_decisions(_partition: Partition, request: Deployment) -> Hashable:
     """Decision tables are checked apart, so their calls seem cheap."""
-    return any(it.name.endswith(".dmn") for it in request.resources)
+    return any(name.endswith(".dmn") for name, _ in request.files)
 
 
-async def _check_dialect(partitions: Partitions, request: gateway.DeployResourceRequest | PreviewedDeployment) -> None:
+async def _check_dialect(partitions: Partitions, request: Deployment | PreviewedDeployment) -> None:
     """A leader of an earlier release would ignore the dialect, and give the files another meaning."""
     first = partitions.node.first_replica
     usable_format = max(first.state.format, first.partition.host.find_common_format())
@@ -65,16 +73,8 @@ async def _check_dialect(partitions: Partitions, request: gateway.DeployResource
         raise Refused(reason, RpcStatus.FAILED_PRECONDITION)
 
 
-def _list_resource_keys(response: gateway.DeployResourceResponse) -> set[int]:
-    return {
-        it.process.processDefinitionKey or it.form.formKey or it.decisionRequirements.decisionRequirementsKey
-        for it in response.deployments
-        if not it.HasField("decision")
-    }
-
-
-def _list_process_keys(response: gateway.DeployProcessResponse) -> set[int]:
-    return {process.processDefinitionKey for process in response.processes}
+def _list_resource_keys(response: DeployedModels) -> set[int]:
+    return {model.key for model in response.models if not isinstance(model, DeployedDecision)}
 
 
 def _list_version_keys(response: DeployedVersions) -> set[int]:
@@ -83,27 +83,24 @@ def _list_version_keys(response: DeployedVersions) -> set[int]:
 
 @waiting_command(
     "DeployResource",
-    gateway.DeployResourceRequest,
-    gateway.DeployResourceResponse,
+    Deployment,
+    DeployedModels,
     home=AllPartitions(_list_resource_keys, _UNCONFIRMED),
     scope=Scope.DEPLOY,
     kind=_has_decisions,
     check=_check_dialect,
 )
-async def deploy_resources(
-    partition: Partition, request: gateway.DeployResourceRequest
-) -> gateway.DeployResourceResponse:
+async def deploy_resources(partition: Partition, request: Deployment) -> DeployedModels:
     """Deploy files atomically."""
-    check_tenant(request.tenantId)
-    files = [(resource.name, resource.content) for resource in request.resources]
-    response = gateway.DeployResourceResponse(tenantId=DEFAULT_TENANT)
-    if request.details:
-        receipt, deployed = await _deploy_named(partition, files, _read_details(request.details))
-        response.receipt = receipt.SerializeToString()
+    check_tenant(request.tenant_id)
+    if request.details is None:
+        deployed = await _deploy(partition, request.files, choice=request.dialect)
+        response = DeployedModels(_key_of(deployed), [])
     else:
-        deployed = await _deploy(partition, files, choice=_read_choice(request.dialect))
-        response.key = _key_of(deployed)
-    response.deployments.extend(chain.from_iterable(map(_describe, deployed)))
+        receipt, deployed = await _deploy_named(partition, request.files, _complete_details(request.details))
+        response = DeployedModels(0, [], receipt=receipt)
+    for item in deployed:
+        response.models += _describe(item)
     attach_warnings(response, deployed)
     return response
 
@@ -130,20 +127,18 @@ async def _deploy_named(
 
 @waiting_command(
     "DeployProcess",
-    gateway.DeployProcessRequest,
-    gateway.DeployProcessResponse,
-    home=AllPartitions(_list_process_keys, _UNCONFIRMED),
+    ProcessDeployment,
+    DeployedProcesses,
+    home=AllPartitions(_list_resource_keys, _UNCONFIRMED),
     scope=Scope.DEPLOY,
 )
-async def deploy_processes(
-    partition: Partition, request: gateway.DeployProcessRequest
-) -> gateway.DeployProcessResponse:
+async def deploy_processes(partition: Partition, request: ProcessDeployment) -> DeployedProcesses:
     """Deploy files by the older call, which knows processes only."""
-    deployed = await _deploy(partition, [(process.name, process.definition) for process in request.processes])
-    processes = [
-        _describe_process(item.model, item.resource_name) for item in deployed if isinstance(item.model, Process)
-    ]
-    response = gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
+    deployed = await _deploy(partition, request.files)
+    response = DeployedProcesses(_key_of(deployed), [])
+    for item in deployed:
+        if isinstance(item.model, Process):
+            response.models += _describe(item)
     attach_warnings(response, deployed)
     return response
 
@@ -203,24 +198,13 @@ async def _check_tables(
         return await asyncio.to_thread(check_decisions, tables, choice)
 
 
-def _read_details(content: bytes) -> DeploymentDetails:
-    try:
-        details = msgspec.msgpack.decode(content, type=DeploymentDetails)
-    except (msgspec.DecodeError, UnicodeError):
-        raise invalid_argument("The deployment's details are not valid.") from None
+def _complete_details(details: DeploymentDetails) -> DeploymentDetails:
+    """Check what a client has given, and add what only the leader may choose."""
     if len(details.tenant_id) > _MAX_TENANT_LENGTH or not details.tenant_id.isprintable():
         raise invalid_argument(f"A tenant-id has up to {_MAX_TENANT_LENGTH} printable characters.")
     if any(len(name) > _MAX_NAME_LENGTH for name, _ in details.other_files):
         raise invalid_argument(f"A file's name has up to {_MAX_NAME_LENGTH} characters.")
-    details.link_secret = secrets.token_bytes(32)
-    return details
-
-
-def _read_choice(dialect: bytes) -> DialectChoice:
-    try:
-        return DialectChoice(dialect.decode())
-    except ValueError:
-        raise invalid_argument('The dialect must be "detect" or "camunda7", or be left out.') from None
+    return msgspec.structs.replace(details, link_secret=secrets.token_bytes(32))
 
 
 def _key_of(deployed: Sequence[Deployed]) -> int:
@@ -241,46 +225,14 @@ def _describe_version(deployed: Deployed) -> DeployedVersion:
     )
 
 
-def _describe(deployed: Deployed) -> Iterator[gateway.Deployment]:
+def _describe(deployed: Deployed) -> list[DeployedModel]:
     model = deployed.model
-    name = deployed.resource_name
+    file_name = deployed.resource_name
     if isinstance(model, Process):
-        yield gateway.Deployment(process=_describe_process(model, name))
-    elif isinstance(model, AddForm):
-        form = gateway.FormMetadata(
-            formId=model.form_id, version=model.version, formKey=model.key, resourceName=name, tenantId=DEFAULT_TENANT
-        )
-        yield gateway.Deployment(form=form)
-    else:
-        yield from (gateway.Deployment(decision=_describe_decision(decision)) for decision in model.decisions)
-        requirements = gateway.DecisionRequirementsMetadata(
-            dmnDecisionRequirementsId=model.id,
-            dmnDecisionRequirementsName=model.name,
-            version=model.version,
-            decisionRequirementsKey=model.key,
-            resourceName=name,
-            tenantId=DEFAULT_TENANT,
-        )
-        yield gateway.Deployment(decisionRequirements=requirements)
-
-
-def _describe_process(process: Process, resource_name: str) -> gateway.ProcessMetadata:
-    return gateway.ProcessMetadata(
-        bpmnProcessId=process.id,
-        version=process.version,
-        processDefinitionKey=process.key,
-        resourceName=resource_name,
-        tenantId=DEFAULT_TENANT,
-    )
-
-
-def _describe_decision(decision: Decision) -> gateway.DecisionMetadata:
-    return gateway.DecisionMetadata(
-        dmnDecisionId=decision.id,
-        dmnDecisionName=decision.name,
-        version=decision.version,
-        decisionKey=decision.key,
-        dmnDecisionRequirementsId=decision.file.id,
-        decisionRequirementsKey=decision.file.key,
-        tenantId=DEFAULT_TENANT,
-    )
+        return [DeployedProcess(model.id, model.version, model.key, file_name)]
+    if isinstance(model, AddForm):
+        return [DeployedForm(model.form_id, model.version, model.key, file_name)]
+    models: list[DeployedModel] = []
+    for decision in model.decisions:
+        models.append(DeployedDecision(decision.id, decision.version, decision.key, decision.name, model.id, model.key))
+    return [*models, DeployedDecisionFile(model.id, model.version, model.key, file_name, model.name)]

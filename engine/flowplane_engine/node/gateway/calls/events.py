@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.waits.reasons import WaitCause
@@ -13,8 +14,8 @@ from flowplane_engine.node.gateway.arguments import (
     limit_duration,
     read_variables,
 )
-from flowplane_engine.node.gateway.declaration import Timing, always, command, waiting_command
-from flowplane_engine.node.gateway.grpc_messages import MessagePublication, PublishedMessage, SentSignal, Signal
+from flowplane_engine.node.gateway.declaration import Timing, always, command
+from flowplane_engine.node.gateway.grpc_messages.events import MessagePublication, PublishedMessage, SentSignal, Signal
 from flowplane_engine.node.gateway.own_protocol import (
     ConditionEvaluation,
     Done,
@@ -36,6 +37,8 @@ from flowplane_engine.node.gateway.routing import (
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.refusals import RpcStatus
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.support.replies import Reply
+from flowplane_engine.support.reply_chains import follow
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -128,7 +131,7 @@ def deliver_message(partition: Partition, request: MessageDelivery) -> Receivers
     )
 
 
-@waiting_command(
+@command(
     "BroadcastSignal",
     Signal,
     SentSignal,
@@ -138,21 +141,32 @@ def deliver_message(partition: Partition, request: MessageDelivery) -> Receivers
     timing=Timing.DURATION,
     starts=_is_start_signal,
 )
-async def broadcast_signal(partition: Partition, request: Signal) -> SentSignal:
+def broadcast_signal(partition: Partition, request: Signal) -> Reply[SentSignal]:
     """Broadcast a signal."""
     check_tenant(request.tenant_id, RpcStatus.NOT_FOUND)
     if not request.name:
         raise invalid_argument("The signal's name is missing.")
     variables = read_variables(request.variables)
-    key = await partition.submit(partition.engine.broadcast_signal, request.name, variables, is_finishing=True)
-    # The client's next command may depend on a signal that is delivered in portions.
-    deadline = time.monotonic() + _SIGNAL_SECONDS
-    while time.monotonic() < deadline:
-        states = partition.engine.state, *partition.host.list_states(without=partition.engine.state.partition)
-        if not any(state.signals for state in states) and not partition.cells.reported.has_signals:
-            break
-        await asyncio.sleep(_POLL_SECONDS)
+    reply = partition.submit(partition.engine.broadcast_signal, request.name, variables, is_finishing=True)
+    return follow(reply, partial(_finish_broadcast, partition))
+
+
+def _finish_broadcast(partition: Partition, key: int) -> object:
+    """The client's next command may depend on a signal that is delivered in portions."""
+    if _has_open_signals(partition):
+        return Reply(_wait_for_signals(partition), SentSignal(key))
     return SentSignal(key)
+
+
+def _has_open_signals(partition: Partition) -> bool:
+    states = partition.engine.state, *partition.host.list_states(without=partition.engine.state.partition)
+    return any(state.signals for state in states) or partition.cells.reported.has_signals
+
+
+async def _wait_for_signals(partition: Partition) -> None:
+    deadline = time.monotonic() + _SIGNAL_SECONDS
+    while time.monotonic() < deadline and _has_open_signals(partition):
+        await asyncio.sleep(_POLL_SECONDS)
 
 
 @command("FireTimer", TimerFiring, Done, home=ByKey())

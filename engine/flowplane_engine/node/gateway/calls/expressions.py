@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -11,24 +12,30 @@ from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
 from flowplane_engine.languages.variable_json import merge
 from flowplane_engine.node.gateway.arguments import invalid_argument
-from flowplane_engine.node.gateway.declaration import waiting_command
+from flowplane_engine.node.gateway.declaration import command
 from flowplane_engine.node.gateway.own_protocol import ExpressionEvaluation, Found
 from flowplane_engine.node.gateway.routing import (
     ByKey,
 )
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
 
-@waiting_command("EvaluateExpression", ExpressionEvaluation, Found, home=ByKey())
-async def evaluate_expression(partition: Partition, request: ExpressionEvaluation) -> Found:
+@command("EvaluateExpression", ExpressionEvaluation, Found, home=ByKey())
+def evaluate_expression(partition: Partition, request: ExpressionEvaluation) -> Reply[Found]:
     """Evaluate it within the budget of one step. The request's variables hide those of its scope."""
-    variables = request.variables
-    if request.key:
-        async with partition.reading() as state:
-            variables = merge(visible_json(find_element_instance(state, request.key)), variables)
+    if not request.key:
+        return Reply(None, _evaluate(partition, request, request.variables))
+    scope = find_element_instance(partition.engine.state, request.key)
+    variables = merge(visible_json(scope), request.variables)
+    # An error may quote the variables, so the evaluation itself waits until they are on disk.
+    return partition.run(lambda: variables).convert(partial(_evaluate, partition, request))
+
+
+def _evaluate(partition: Partition, request: ExpressionEvaluation, variables: bytes) -> Found:
     platform = partition.engine.state.cluster_variables.platform
     try:
         context = Context(decode_json(variables), partition.read_ms(), platform)

@@ -9,15 +9,15 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.gateway.arguments import (
     invalid_argument,
     read_variables,
-    refuse_field,
 )
 from flowplane_engine.node.gateway.calls.pending_changes import reply_after_listeners
 from flowplane_engine.node.gateway.declaration import Timing, command
-from flowplane_engine.node.gateway.grpc_messages import (
+from flowplane_engine.node.gateway.grpc_messages.encoding import NoValues
+from flowplane_engine.node.gateway.grpc_messages.instances import (
+    ElementChanges,
     IncidentResolution,
     InstanceCancellation,
     InstanceMigration,
-    NoResult,
     VariablesWrite,
     WrittenVariables,
 )
@@ -33,7 +33,6 @@ from flowplane_engine.node.gateway.own_protocol import (
     SuspensionChange,
     VariableLookup,
 )
-from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.routing import (
     ByKey,
 )
@@ -47,15 +46,15 @@ if TYPE_CHECKING:
 @command(
     "CancelProcessInstance",
     InstanceCancellation,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
     timing=Timing.DURATION,
 )
-def cancel_instance(partition: Partition, request: InstanceCancellation) -> NoResult:
+def cancel_instance(partition: Partition, request: InstanceCancellation) -> NoValues:
     """Cancel an instance."""
     partition.begin(partition.engine.cancel_instance, request.key, is_finishing=True)
-    return NoResult()
+    return NoValues()
 
 
 @command("ChangeSuspension", SuspensionChange, Changed, home=ByKey())
@@ -85,37 +84,16 @@ def end_backoffs(partition: Partition, request: BackoffEnd) -> Done:
     return Done()
 
 
-@command(
-    "ModifyProcessInstance",
-    gateway.ModifyProcessInstanceRequest,
-    gateway.ModifyProcessInstanceResponse,
-    home=ByKey("processInstanceKey"),
-    scope=Scope.WRITE_INSTANCES,
-)
-def modify_instance(
-    partition: Partition, request: gateway.ModifyProcessInstanceRequest
-) -> gateway.ModifyProcessInstanceResponse:
+@command("ModifyProcessInstance", ElementChanges, NoValues, home=ByKey(), scope=Scope.WRITE_INSTANCES)
+def modify_instance(partition: Partition, request: ElementChanges) -> NoValues:
     """Activate or terminate elements of an instance."""
-    refuse_field(
-        request,
-        "moveInstructions",
-        "This engine takes moveInstructions by REST only. Or activate the target and terminate the source.",
-    )
-    for termination in request.terminateInstructions:
-        refuse_field(
-            termination,
-            "elementId",
-            "This engine terminates an element by its id only by REST. Give its elementInstanceKey.",
-        )
     activations = []
-    for instruction in request.activateInstructions:
-        variables = [(item.scopeId, read_variables(item.variables)) for item in instruction.variableInstructions]
-        activations.append(Activation(instruction.elementId, variables, max(instruction.ancestorElementInstanceKey, 0)))
-    terminations = [instruction.elementInstanceKey for instruction in request.terminateInstructions]
-    partition.begin(
-        partition.engine.modify_instance, request.processInstanceKey, Modification(activations, terminations)
-    )
-    return gateway.ModifyProcessInstanceResponse()
+    for activation in request.activations:
+        variables = [(item.scope_id, read_variables(item.variables)) for item in activation.variables]
+        activations.append(Activation(activation.element_id, variables, max(activation.ancestor_key, 0)))
+    terminations = [termination.key for termination in request.terminations]
+    partition.begin(partition.engine.modify_instance, request.key, Modification(activations, terminations))
+    return NoValues()
 
 
 @command("ApplyModification", InstanceModification, Done, home=ByKey())
@@ -136,11 +114,11 @@ def activate_ad_hoc_elements(partition: Partition, request: AdHocActivation) -> 
 @command(
     "MigrateProcessInstance",
     InstanceMigration,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
 )
-def migrate_instance(partition: Partition, request: InstanceMigration) -> NoResult:
+def migrate_instance(partition: Partition, request: InstanceMigration) -> NoValues:
     """Migrate an instance to another version of its process."""
     element_ids: dict[str, str] = {}
     for source_id, target_id in request.mappings:
@@ -150,7 +128,7 @@ def migrate_instance(partition: Partition, request: InstanceMigration) -> NoResu
     partition.begin(
         partition.engine.migrate_instance, request.key, request.target_process_key, element_ids, is_finishing=True
     )
-    return NoResult()
+    return NoValues()
 
 
 @command(
@@ -186,12 +164,12 @@ def get_variable(partition: Partition, request: VariableLookup) -> Found:
 @command(
     "ResolveIncident",
     IncidentResolution,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WRITE_INSTANCES,
     timing=Timing.DURATION,
 )
-def resolve_incident(partition: Partition, request: IncidentResolution) -> NoResult:
+def resolve_incident(partition: Partition, request: IncidentResolution) -> NoValues:
     """Resolve an incident and retry the failed step."""
     partition.begin(partition.engine.resolve_incident, request.key, is_finishing=True)
-    return NoResult()
+    return NoValues()

@@ -13,13 +13,13 @@ from flowplane_engine.node.gateway.arguments import (
 )
 from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
 from flowplane_engine.node.gateway.declaration import Timing, command
-from flowplane_engine.node.gateway.grpc_messages import (
+from flowplane_engine.node.gateway.grpc_messages.encoding import NoValues
+from flowplane_engine.node.gateway.grpc_messages.jobs import (
     JobCompletion,
     JobError,
     JobFailure,
     JobRetriesUpdate,
     JobTimeoutUpdate,
-    NoResult,
 )
 from flowplane_engine.node.gateway.job_fields import read_result
 from flowplane_engine.node.gateway.own_protocol import Done, ManualFailure
@@ -39,13 +39,13 @@ if TYPE_CHECKING:
 @command(
     "CompleteJob",
     JobCompletion,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
     kind=classify_job,
     timing=Timing.DURATION,
 )
-def complete_job(partition: Partition, request: JobCompletion) -> NoResult | Reply[NoResult]:
+def complete_job(partition: Partition, request: JobCompletion) -> NoValues | Reply[NoValues]:
     """Complete a job with the worker's result."""
     variables = read_variables(request.variables)
     result = NO_RESULT if request.result is None else read_result(request.result)
@@ -58,28 +58,28 @@ def complete_job(partition: Partition, request: JobCompletion) -> NoResult | Rep
         _name_command("COMPLETE", rejection)
         raise
     if change is None:
-        return NoResult()
+        return NoValues()
     return Reply(_complete_after_listeners(partition, engine, change))
 
 
-async def _complete_after_listeners(partition: Partition, engine: Engine, change: PendingChange) -> NoResult:
+async def _complete_after_listeners(partition: Partition, engine: Engine, change: PendingChange) -> NoValues:
     try:
         await wait_for_listeners(partition, engine, change)
     except CommandRejected as rejection:
         _name_command("COMPLETE", rejection)
         raise
-    return NoResult()
+    return NoValues()
 
 
 @command(
     "FailJob",
     JobFailure,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
     timing=Timing.DURATION,
 )
-def fail_job(partition: Partition, request: JobFailure) -> NoResult:
+def fail_job(partition: Partition, request: JobFailure) -> NoValues:
     """Schedule a retry of a job, or raise an incident."""
     try:
         partition.begin(
@@ -95,7 +95,7 @@ def fail_job(partition: Partition, request: JobFailure) -> NoResult:
     except CommandRejected as rejection:
         _name_command("FAIL", rejection)
         raise
-    return NoResult()
+    return NoValues()
 
 
 @command("FailAnyJob", ManualFailure, Done, home=ByKey())
@@ -115,12 +115,12 @@ def fail_any_job(partition: Partition, request: ManualFailure) -> Done:
 @command(
     "ThrowError",
     JobError,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
     timing=Timing.DURATION,
 )
-def throw_error(partition: Partition, request: JobError) -> NoResult:
+def throw_error(partition: Partition, request: JobError) -> NoValues:
     """Let the process handle a business error."""
     partition.begin(
         partition.engine.throw_error,
@@ -131,17 +131,17 @@ def throw_error(partition: Partition, request: JobError) -> NoResult:
         request.lease,
         is_finishing=True,
     )
-    return NoResult()
+    return NoValues()
 
 
 @command(
     "UpdateJobRetries",
     JobRetriesUpdate,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
 )
-def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoResult:
+def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoValues:
     """Set a job's remaining retries."""
     partition.begin(
         partition.engine.update_job_retries,
@@ -150,23 +150,23 @@ def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoRes
         request.lease or ANY_LEASE,
         is_finishing=True,
     )
-    return NoResult()
+    return NoValues()
 
 
 @command(
     "UpdateJobTimeout",
     JobTimeoutUpdate,
-    NoResult,
+    NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
 )
-def update_job_timeout(partition: Partition, request: JobTimeoutUpdate) -> NoResult:
+def update_job_timeout(partition: Partition, request: JobTimeoutUpdate) -> NoValues:
     """Set how long a worker has its job from now on."""
     timeout_ms = limit_duration(request.timeout_ms)
     partition.begin(
         partition.engine.update_job_timeout, request.key, timeout_ms, request.lease or ANY_LEASE, is_finishing=True
     )
-    return NoResult()
+    return NoValues()
 
 
 def _name_command(name: str, rejection: CommandRejected) -> None:

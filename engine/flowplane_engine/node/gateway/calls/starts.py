@@ -21,7 +21,12 @@ from flowplane_engine.node.gateway.arguments import (
     read_variables,
 )
 from flowplane_engine.node.gateway.declaration import Timing, always, command
-from flowplane_engine.node.gateway.grpc_messages import AwaitedStart, InstanceResult, InstanceStart, StartedInstance
+from flowplane_engine.node.gateway.grpc_messages.instances import (
+    AwaitedStart,
+    InstanceResult,
+    InstanceStart,
+    StartedInstance,
+)
 from flowplane_engine.node.gateway.routing import (
     OfStart,
 )

@@ -41,6 +41,7 @@ from flowplane_engine.node.gateway.routing import (
 from flowplane_engine.node.gateway.search import Candidates
 from flowplane_engine.node.gateway.work_kinds import classify_job
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Mapping
@@ -49,7 +50,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.filters import Field, Row
     from flowplane_engine.node.gateway.search import Search
     from flowplane_engine.node.partitions.partition import Partition
-    from flowplane_engine.support.replies import Reply
 
 # A search lets commands and heartbeats through after this long.
 _SLICE_SECONDS: Final = 0.005
@@ -119,18 +119,23 @@ async def read_task(partition: Partition, request: WorkFor) -> Found:
     return Found(msgspec.msgpack.encode(await read_task_content(partition, request)))
 
 
-@waiting_command("WorkOnTask", WorkFor, Done, home=ByKey(), timing=Timing.COUNT)
-async def work_on_task(partition: Partition, request: WorkFor) -> Done:
+@command("WorkOnTask", WorkFor, Done, home=ByKey(), timing=Timing.COUNT)
+def work_on_task(partition: Partition, request: WorkFor) -> Done | Reply[Done]:
     """Claim, change or complete a task for a member."""
-    work = request.work
-    if work.is_from_form:
-        form = (await read_task_content(partition, request)).form
-        # With no wait from here to the command, parallel tasks can write different members of one variable.
-        partition.check_leading()
-        work = msgspec.structs.replace(work, variables=merge_result(partition.engine.state, request, form))
+    if request.work.is_from_form:
+        return Reply(_submit_form(partition, request), Done())
+    max_format = partition.host.find_common_format()
+    change = partition.begin(partition.engine.work_on_task, request.key, request.work, max_format, is_finishing=True)
+    return reply_after_listeners(partition, change, Done())
+
+
+async def _submit_form(partition: Partition, request: WorkFor) -> None:
+    form = (await read_task_content(partition, request)).form
+    # With no wait from here to the command, parallel tasks can write different members of one variable.
+    partition.check_leading()
+    work = msgspec.structs.replace(request.work, variables=merge_result(partition.engine.state, request, form))
     max_format = partition.host.find_common_format()
     await submit_change(partition, partition.engine.work_on_task, request.key, work, max_format, is_finishing=True)
-    return Done()
 
 
 def _find_row(state: State, key: int) -> UserTaskRow:

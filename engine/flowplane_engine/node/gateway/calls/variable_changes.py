@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.core.commands.modification import find_element_instance
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import CommandRejected, CommandTooEarly, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.types import keeps_type
@@ -19,15 +19,17 @@ from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
-from flowplane_engine.node.gateway.declaration import command, waiting_command
+from flowplane_engine.node.gateway.declaration import command
 from flowplane_engine.node.gateway.own_protocol import ChangeFor, Done, PreviewedChange
 from flowplane_engine.node.gateway.routing import (
     ByKey,
 )
 from flowplane_engine.node.partitions.own_requests import OwnRequests
 from flowplane_engine.protocol.variable_changes import STALE_CHANGE, UNCONFIRMED_CHANGE, ChangedValue, ChangePreview
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
@@ -49,22 +51,28 @@ def preview_variables(partition: Partition, request: ChangeFor) -> PreviewedChan
     return PreviewedChange(plan.describe(request.max_shown_bytes))
 
 
-@waiting_command("ChangeVariables", ChangeFor, Done, home=ByKey())
-async def change_variables(partition: Partition, request: ChangeFor) -> Done:
+@command("ChangeVariables", ChangeFor, Done, home=ByKey())
+def change_variables(partition: Partition, request: ChangeFor) -> Reply[Done]:
     """Write the variables. No other command runs between reading and writing them."""
-    partition.check_leading()
     engine = partition.engine
     own = OwnRequests(engine)
     try:
-        begun = _begin(partition, request.change)
-    except CommandRejected:
-        # The reason may be a change that is not on disk yet.
-        await partition.wait_for_disk()
-        raise
-    await partition.hold(None, own.find_last_numbers())
-    for pending in filter(None, begun):
-        await wait_for_listeners(partition, engine, pending)
-    return Done()
+        pending = [change for change in _begin(partition, request.change) if change]
+    except CommandTooEarly as rejection:
+        # The node must not repeat this by itself, because an earlier write of the same change may have been made.
+        return Reply(partition.wait_for_disk(), error=rejection)
+    written = partition.hold(Done(), own.find_last_numbers())
+    if pending:
+        return Reply(_wait_for_all(partition, engine, written, pending), Done())
+    return written
+
+
+async def _wait_for_all(
+    partition: Partition, engine: Engine, written: Reply[Done], pending: list[PendingChange]
+) -> None:
+    await written
+    for change in pending:
+        await wait_for_listeners(partition, engine, change)
 
 
 def _begin(partition: Partition, change: VariableChange) -> list[PendingChange | None]:

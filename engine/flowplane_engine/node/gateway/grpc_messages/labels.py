@@ -12,7 +12,6 @@ from flowplane_engine.node.gateway.protocol import gateway
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from flowplane_engine.core.tables.instances import ElementInstance
 
 _Labelled: TypeAlias = (
     gateway.CreateProcessInstanceRequest
@@ -41,13 +40,6 @@ def add_labels(message: _Message, tags: Iterable[str], business_id: str) -> _Mes
     if business_id:
         message.businessId = business_id.encode()
     return message
-
-
-def label_job(job: gateway.ActivatedJob, instance: ElementInstance) -> None:
-    """Add what a job gets from its process instance. A called instance inherits the business id, but no tags."""
-    add_labels(job, instance.tags, instance.root.business_id)
-    if instance.top is not None:
-        job.rootProcessInstanceKey = str(instance.top.key)
 
 
 def read_ends(creation: gateway.CreateProcessInstanceRequest) -> tuple[str, ...]:
