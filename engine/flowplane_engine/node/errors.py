@@ -31,6 +31,10 @@ class Overloaded(Exception):
         self.reason = reason
 
 
+class ShortOfRoom(Overloaded):
+    """The node lacks memory or disk space for a command."""
+
+
 class CommandFailed(Exception):
     """The engine failed in a way it did not expect. Nothing of the command remains; the node's log has details."""
 

@@ -201,7 +201,7 @@ def connect_parts(
         exchange = TokenExchange(settings.token_url, settings.audience, verifier, tokens, settings.tls_certificate)
         basic = BasicAccess(service, verifier, exchange)
         service = basic.route
-    server = server_class(calls, service)
+    server = server_class(calls, service, identify=basic.identify if basic else None)
     access = AccessRoutes(revocations, verifier, basic, server, journal)
     sharing = AccessSharing(node, revocations, tokens, journal, access)
     if verifier and sharing.has_peers:
@@ -211,7 +211,7 @@ def connect_parts(
     port = ClientPort(server, node, settings)
     freeze = FreezeKeeper(node, port, keeper, settings)
     rotation = KeyRotation(node, settings.sealing_keys, entries, keeper.child)
-    room = NodeRoom(node, resources, keeper.child)
+    room = NodeRoom(node, resources, keeper.child, server.admission)
     status = NodeStatus(node, versions, archiver, view, freeze, access, rotation, meter, room)
     sleeper = None
     if isinstance(node, SingleNode) and cells is None and not settings.is_test:

@@ -69,7 +69,7 @@ def test_clients_cannot_take_the_descriptors_of_the_storage(tmp_path):
         node.deploy()
         for _ in range(200):
             clients.enter_context(socket.create_connection(("127.0.0.1", node.port)))
-        node.wait_until(lambda: "Refusing connections" in node.errors)
+        node.wait_until(lambda: "clients_refused limit=open_files" in node.errors)
 
         created = {node.create() for _ in range(20)}
 

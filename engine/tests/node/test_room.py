@@ -2,6 +2,7 @@
 
 import json
 
+import httpx
 import pytest
 from flowplane_engine.node.view_host.history_limit import HistoryLimit
 from tests.node.process import NodeProcess
@@ -32,6 +33,23 @@ def test_a_running_view_gets_the_higher_limit_and_a_restart_keeps_it(tmp_path):
         node.kill()
         node.start()
         assert node.status()["history_limit_bytes"] == 6 * MIB
+
+
+@pytest.mark.faults
+def test_a_nearly_full_message_quota_is_in_the_status_and_warns_the_kubelet(tmp_path):
+    with NodeProcess(tmp_path / "data") as node, httpx.Client(base_url=f"http://127.0.0.1:{node.port}") as client:
+        client.patch("/view/v1/limits", json={"message_megabytes": 1}).raise_for_status()
+        assert node.status()["reached_limits"] == []
+
+        message = {"name": "payd", "correlationKey": "1", "timeToLive": 600_000, "variables": {"text": "x" * 20_000}}
+        while client.post("/v2/messages/publication", json=message).is_success:
+            pass
+
+        assert node.status()["reached_limits"] == ["message_quota"]
+        assert node.request("/readyz?warn=true")[0] == 300
+
+        client.post("/view/v1/messages/deletion", json={"name": "payd"}).raise_for_status()
+        assert node.status()["reached_limits"] == []
 
 
 @pytest.mark.parametrize("stored", [b"1", b"", b"\xff"])

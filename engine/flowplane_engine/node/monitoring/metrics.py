@@ -37,6 +37,8 @@ GAUGES = {
     "recent_rebuilds": "Rebuilds of this node's damaged data within the last day",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node, without its compiled code",
+    "connections": "Connections of clients",
+    "max_connections": "The limit of those connections",
     "idempotency_keys": "Idempotency keys that this node's cell remembers",
     "idempotency_key_room": "About how many more idempotency keys fit on the disk",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock; negative if behind",

@@ -86,9 +86,10 @@ class NodeStatus:
     async def _get_ready(self, query: Query) -> HttpResponse:
         if self._node.state != "serving":
             return json_response({"ready": False}, HTTPStatus.SERVICE_UNAVAILABLE)
-        if query.get("warn") == "true" and (shortage := self._node.capacity.reported_shortage):
+        warnings = filter(None, (self._node.capacity.reported_shortage, *self._room.list_reached_limits()))
+        if query.get("warn") == "true" and (reason := next(warnings, "")):
             # A kubelet counts this status as a success, and records a warning event that the control plane reads.
-            return json_response({"ready": True, "reason": shortage}, HTTPStatus.MULTIPLE_CHOICES)
+            return json_response({"ready": True, "reason": reason}, HTTPStatus.MULTIPLE_CHOICES)
         return json_response({"ready": True})
 
     async def _get_status(self, query: Query) -> HttpResponse:
@@ -144,6 +145,7 @@ class NodeStatus:
             "keeps_previous": self._versions.keeps_previous,
             **describe_program(is_used=node.layout.has_log_server),
             **rebuild._asdict(),
+            **self._room.describe_clients(),
             **self._archiver.describe(),
             **self._view.describe(),
             **self._freeze.describe(),

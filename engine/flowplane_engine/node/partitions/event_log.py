@@ -20,7 +20,9 @@ from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.heads import Head, create_stream, read_head
 from flowplane_engine.storage.log.holes import read_consecutive
 from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
 from flowplane_engine.support.times import DAY
+from flowplane_shared.client_limits import ClientLimit
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Sequence
@@ -182,6 +184,7 @@ class EventLog:
 
 
 def refuse_flood() -> Refused:
-    """Return the refusal for a sender who should wait a second."""
+    """Report the limit, and return the refusal for a sender who should wait a second."""
+    REFUSED_CLIENTS.note(ClientLimit.QUEUES)
     detail = "Events arrive faster than the cluster stores them."
     return Refused(detail, HTTPStatus.TOO_MANY_REQUESTS, "RESOURCE_EXHAUSTED")

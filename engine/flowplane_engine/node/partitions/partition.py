@@ -27,7 +27,15 @@ from flowplane_engine.core.records.events import Event
 from flowplane_engine.core.records.freeze import FROZEN_REASON, NO_FREEZE, Freeze
 from flowplane_engine.core.rejections import CommandRejected, CommandTooEarly, RejectionCode
 from flowplane_engine.core.state.state import State
-from flowplane_engine.node.errors import CommandFailed, KeyPassedOn, NotLeader, Overloaded, StateUnreadable, Unavailable
+from flowplane_engine.node.errors import (
+    CommandFailed,
+    KeyPassedOn,
+    NotLeader,
+    Overloaded,
+    ShortOfRoom,
+    StateUnreadable,
+    Unavailable,
+)
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.costs import Costs
 from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid, detach_item
@@ -299,7 +307,7 @@ class Partition:
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
             self._capacity.note_rejection(shortage)
-            raise Overloaded(shortage.message)
+            raise ShortOfRoom(shortage.message)
         if is_growing and self.cells.full_outboxes:
             self.counts.refusals += 1
             raise Overloaded(FULL_OUTBOXES)

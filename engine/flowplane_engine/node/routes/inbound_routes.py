@@ -13,7 +13,9 @@ from flowplane_engine.node.server.http_head import INBOUND_PREFIX
 from flowplane_engine.node.server.limits import ByteBudget
 from flowplane_engine.protocol.messages import InboundRequest
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
 from flowplane_engine.support.tasks import BackgroundTasks
+from flowplane_shared.client_limits import ClientLimit
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -59,6 +61,7 @@ class InboundRoutes:
 
     async def _respond(self, head: HttpHead, body: bytes) -> HttpResponse:
         if self._places + (places := 1 + len(body) // _PLACE_BYTES) > MAX_PLACES:
+            REFUSED_CLIENTS.note(ClientLimit.QUEUES)
             return describe_refusal(
                 Refused(_BUSY, HTTPStatus.TOO_MANY_REQUESTS, headers=(("retry-after", "1"),)), head.target
             )

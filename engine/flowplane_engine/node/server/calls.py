@@ -11,6 +11,7 @@ from http import HTTPStatus
 from typing import Any, Final
 
 from flowplane_engine.node.server import frames
+from flowplane_engine.node.server.admission import Place
 from flowplane_engine.node.server.call import Call
 from flowplane_engine.node.server.dispatch import begin_call, explain_error
 from flowplane_engine.node.server.frame_writer import FrameWriter
@@ -23,6 +24,7 @@ from flowplane_engine.node.server.messages import check_length
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.replies import Reply
+from flowplane_shared.client_limits import ClientLimit
 
 # How many closed streams are remembered, to distinguish late frames from invalid ones.
 _REMEMBERED_STREAMS: Final = 1_000
@@ -38,7 +40,9 @@ class Calls:
         limits: Limits,
         writer: FrameWriter,
         budget: ByteBudget,
+        place: Place,
         on_idle: Callable[[], None],
+        on_refused: Callable[[], None],
     ) -> None:
         self.last_stream_id = 0
         # Whether new calls are refused, so that the client takes them to another connection.
@@ -49,7 +53,9 @@ class Calls:
         self._limits = limits
         self._writer = writer
         self._budget = budget
+        self._place = place
         self._on_idle = on_idle
+        self._on_refused = on_refused
         self._headers = HeaderReader(limits.header_bytes)
         self._open: dict[int, Call] = {}
         # Ended streams, and whether the client ended them too.
@@ -82,6 +88,8 @@ class Calls:
         limit = self._limits.streams_per_connection
         # Handlers whose calls were cancelled count as well: a client could open and reset calls forever.
         if self.is_closed or len(self._open) >= limit or len(self._handlers) >= 2 * limit:
+            if not self.is_closed:
+                self._place.note_refusal(ClientLimit.CALLS_PER_CONNECTION)
             self._remember_end(stream_id, ends_request)
             self._writer.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
             return
@@ -259,6 +267,8 @@ class Calls:
 
     def _admit(self, call: Call, timeout_seconds: float | None) -> None:
         """Reject a call based on its headers, or start its deadline timer."""
+        if call.head.authorization != self._place.header:
+            self._admit_holder(call.head.authorization)
         if call.head.refusal is not None:
             status, detail = call.head.refusal
             raise Refused(detail, status)
@@ -269,9 +279,18 @@ class Calls:
         if timeout_seconds is not None:
             call.deadline = self._loop.call_later(timeout_seconds, self._expire, call)
 
+    def _admit_holder(self, header: str) -> None:
+        try:
+            self._place.admit(header)
+        except Refused:
+            self._on_refused()
+            raise
+
     def _admit_http(self, call: Call, head: HttpHead) -> None:
         """Find the responder of a request that is not a gRPC call. A refusal is sent when the request has ended."""
         try:
+            if head.authorization != self._place.header:
+                self._admit_holder(head.authorization)
             if call.head.refusal is not None:
                 raise Refused(call.head.refusal[1], HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
             call.responder = self._service(head)

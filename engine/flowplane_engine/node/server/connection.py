@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, cast
 
 from flowplane_engine.node.server import frames
+from flowplane_engine.node.server.admission import Place
 from flowplane_engine.node.server.calls import Calls
 from flowplane_engine.node.server.frame_writer import FrameWriter
 from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, FrameReader, StreamFault, encode_frame
@@ -17,6 +18,7 @@ from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.protocol.refusals import RpcStatus
+from flowplane_shared.client_limits import ClientLimit
 
 LOG = logging.getLogger(__name__)
 
@@ -50,17 +52,19 @@ class Connection(asyncio.Protocol):
         on_lost: Callable[[Connection], None],
         on_http1: Callable[[Connection, asyncio.Transport, bytes], None],
         find_wait: FindWait,
+        place: Place,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._limits = limits
         self._on_lost = on_lost
         self._on_http1 = on_http1
         self._find_wait = find_wait
+        self._place = place
         # What has arrived since a wait began.
         self._held = b""
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
         self._writer = FrameWriter(self._loop, budget, limits.buffered_bytes_per_connection)
-        self._calls = Calls(methods, service, limits, self._writer, budget, self._on_idle)
+        self._calls = Calls(methods, service, limits, self._writer, budget, place, self._on_idle, self.shut_down)
         self._frames = FrameReader()
         self._transport: asyncio.Transport | None = None
         self._is_lost = False
@@ -93,6 +97,7 @@ class Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Set up a connection after its TLS handshake, if any."""
         self._transport = cast("asyncio.Transport", transport)
+        self._place.drop = self._transport.abort
         self._writer.open(self._transport)
         now = self._loop.time()
         self._opened_at = now
@@ -394,6 +399,7 @@ class Connection(asyncio.Protocol):
 
     def _count_reset(self) -> None:
         if not self._resets.allows(self._loop.time()):
+            self._place.note_refusal(ClientLimit.FRAME_RATE)
             raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many calls were reset.")
 
     def _count_control_frame(self) -> None:
@@ -403,6 +409,7 @@ class Connection(asyncio.Protocol):
         excess = self._control_frames - _CONTROL_FRAMES_PER_RESPONSE * self._writer.take_data_frames()
         self._control_frames = 0
         if excess > 0 and not self._control_rate.allows(self._received_at, excess):
+            self._place.note_refusal(ClientLimit.FRAME_RATE)
             raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many control frames were sent.")
 
 

@@ -12,6 +12,8 @@ from flowplane_engine.node.server.http_head import HttpHead
 from flowplane_engine.node.server.limits import BUFFERED_FILES_BYTES, MEGABYTE
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.dialects import is_camunda7
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
+from flowplane_shared.client_limits import ClientLimit
 
 if TYPE_CHECKING:
     from flowplane_engine.node.server.limits import ByteBudget
@@ -128,5 +130,6 @@ def _lacks_memory_for_file(responder: Responder | None, budget: ByteBudget, size
 
 
 def _refuse_for_memory() -> Refused:
+    REFUSED_CLIENTS.note(ClientLimit.BUFFERS)
     detail = "The server has no room for another long request now. Try again later."
     return Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="RESOURCE_EXHAUSTED")

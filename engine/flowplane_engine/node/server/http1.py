@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import h11
 
+from flowplane_engine.node.server.admission import Place
 from flowplane_engine.node.server.deadline import Deadline
 from flowplane_engine.node.server.holding import FindWait
 from flowplane_engine.node.server.http import (
@@ -45,6 +46,7 @@ class Http1Connection(asyncio.Protocol):
         budget: ByteBudget,
         on_lost: Callable[[Http1Connection], None],
         find_wait: FindWait,
+        place: Place,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._service = service
@@ -53,6 +55,7 @@ class Http1Connection(asyncio.Protocol):
         self._budget = budget
         self._on_lost = on_lost
         self._find_wait = find_wait
+        self._place = place
         self._is_waiting = False
         self._held_head: HttpHead | None = None
         self._deadline = Deadline(self._loop)
@@ -214,6 +217,12 @@ class Http1Connection(asyncio.Protocol):
     def _admit(self, head: HttpHead) -> None:
         self._head = head
         self._is_draining |= self._reader.is_last
+        if head.authorization != self._place.header:
+            try:
+                self._place.admit(head.authorization)
+            except Refused:
+                self._is_draining = True
+                raise
         responder = self._service(head)
         check_body_length(responder, self._reader.declared_length, self._limits.message_bytes)
         self._responder = responder

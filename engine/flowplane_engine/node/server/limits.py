@@ -5,6 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
+from flowplane_shared.client_limits import ClientLimit
+
 MEGABYTE: Final = 1024 * 1024
 # While the server has buffered this much, it takes no file and sends no large one.
 BUFFERED_FILES_BYTES: Final = 32 * MEGABYTE
@@ -17,6 +20,8 @@ class Limits:
     """Bounds within which clients are served; past one, a call or a connection is refused at once."""
 
     connections: int = 1_000
+    # Further ones, which only Flowplane may keep.
+    reserved_connections: int = 100
     # Concurrent calls.
     streams_per_connection: int = 1_000
     # One decompressed request. By default, clients have the same limit for responses.
@@ -61,6 +66,7 @@ class ByteBudget:
     def reserve(self, size: int) -> bool:
         """Count more bytes, unless a limit forbids it."""
         if self.used + size > self._limit or (self._parent is not None and not self._parent.reserve(size)):
+            REFUSED_CLIENTS.note(ClientLimit.BUFFERS)
             return False
         self.used += size
         return True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
 import select
 import socket
@@ -11,6 +12,7 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Final
 
+from flowplane_engine.node.server.admission import Admission, Identify, Place
 from flowplane_engine.node.server.certificate import CertificateFiles
 from flowplane_engine.node.server.connection import Connection
 from flowplane_engine.node.server.holding import FindWait
@@ -19,6 +21,8 @@ from flowplane_engine.node.server.http1 import Http1Connection
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.support.descriptors import count_client_descriptors
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
+from flowplane_shared.client_limits import ClientLimit
 
 LOG = logging.getLogger(__name__)
 
@@ -32,6 +36,8 @@ _CLOSE_TIMEOUT_SECONDS: Final = 2.0
 class RpcServer:
     """Serves methods by their paths, such as `/gateway_protocol.Gateway/Topology`, and a service for other requests.
 
+    With `identify`, it keeps a reserve of connections for Flowplane.
+
     Attributes:
         inherited_listener: `start` uses this socket instead of a new one.
         is_accepting: while this is off, new clients wait in the system's queue.
@@ -44,6 +50,7 @@ class RpcServer:
         service: HttpService = serve_nothing,
         *,
         limits: Limits = Limits(),  # noqa: B008 - immutable
+        identify: Identify | None = None,
     ) -> None:
         self.port = 0
         self.inherited_listener: socket.socket | None = None
@@ -53,16 +60,15 @@ class RpcServer:
         self.service = service
         self.find_wait: FindWait = lambda: None
         self._limits = limits
-        self._max_connections = min(limits.connections, count_client_descriptors())
+        self.admission = Admission(limits, count_client_descriptors(), identify)
         self._budget = ByteBudget(limits.buffered_bytes)
         self._certificate: CertificateFiles | None = None
         self._listener: socket.socket | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._openings: set[asyncio.Task[None]] = set()
-        self._connections: set[Connection | Http1Connection] = set()
+        self._connections: dict[Connection | Http1Connection, Place] = {}
         self._is_empty = asyncio.Event()
         self._is_empty.set()
-        self._is_full = False
 
     async def start(
         self, host: str, port: int, certificate: CertificateFiles | None = None, *, shares_port: bool = False
@@ -160,6 +166,7 @@ class RpcServer:
     def recheck_calls(self, explain_refusal: Callable[[str], str]) -> None:
         """End each call in progress for whose authorization header the function returns a reason."""
         explain_once = cache(explain_refusal)
+        self.admission.forget_holders(explain_once)
         for connection in list(self._connections):
             connection.recheck_calls(explain_once)
 
@@ -173,22 +180,22 @@ class RpcServer:
     async def _accept(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
         while self.is_accepting:
+            await self.admission.wait_for_room()
             try:
                 client, _ = await loop.sock_accept(listener)
             except ConnectionError:
                 continue  # The client has left already.
             except OSError as error:
                 LOG.warning("Cannot accept connections: %s", error.strerror)
+                if error.errno in (errno.EMFILE, errno.ENFILE):
+                    REFUSED_CLIENTS.note(ClientLimit.OPEN_FILES)
                 await asyncio.sleep(_PAUSE_AFTER_ERROR_SECONDS)
                 continue
-            if len(self._connections) >= self._max_connections:
+            place = self.admission.enter()
+            if place is None:
                 client.close()
-                if not self._is_full:
-                    LOG.warning("Refusing connections, since there are %d.", len(self._connections))
-                self._is_full = True
                 continue
             self.accepted_at = time.time()
-            self._is_full = False
             connection = Connection(
                 self.methods,
                 self.service,
@@ -197,10 +204,12 @@ class RpcServer:
                 on_lost=self._forget,
                 on_http1=self._switch,
                 find_wait=self.find_wait,
+                place=place,
             )
-            self._connections.add(connection)
+            self._connections[connection] = place
             self._is_empty.clear()
             opening = loop.create_task(self._open(client, connection))
+            place.drop = opening.cancel
             self._openings.add(opening)
             opening.add_done_callback(self._openings.discard)
 
@@ -228,14 +237,15 @@ class RpcServer:
 
     def _switch(self, replaced: Connection, transport: asyncio.Transport, received: bytes) -> None:
         """Continue with HTTP/1.1."""
-        connection = Http1Connection(self.service, self._limits, self._budget, self._forget, self.find_wait)
-        self._connections.discard(replaced)
-        self._connections.add(connection)
+        place = self._connections.pop(replaced)
+        connection = Http1Connection(self.service, self._limits, self._budget, self._forget, self.find_wait, place)
+        self._connections[connection] = place
         transport.set_protocol(connection)
         connection.connection_made(transport)
         connection.data_received(received)
 
     def _forget(self, connection: Connection | Http1Connection) -> None:
-        self._connections.discard(connection)
+        if place := self._connections.pop(connection, None):
+            place.release()
         if not self._connections:
             self._is_empty.set()

@@ -84,18 +84,21 @@ class ResourceMeter:
         stored = first.state.attachments
         return max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE)
 
+    def is_message_quota_reached(self) -> bool:
+        """Return whether the quota of buffered messages has room only for the names that use little of it."""
+        first = self._node.first_replica
+        quota = first.partition.memory_limits.find_limits(first.state.controls).message_megabytes * MEGABYTE
+        return sum(state.messages.unreceived_bytes for state in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota
+
     def list_shortages(self) -> dict[str, list[int]]:
         """Return the nodes that have each shortage. A nearly full quota affects the whole cell, and has no nodes."""
         shortages: dict[str, list[int]] = {}
         for member in self._node.members:
             if member.shortage:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
-        first = self._node.first_replica
-        limits = first.partition.memory_limits.find_limits(first.state.controls)
         if self.measure_document_share() >= _NEARLY_FULL_SHARE:
             shortages[ATTACHMENT_QUOTA] = []
-        quota = limits.message_megabytes * MEGABYTE
-        if sum(state.messages.unreceived_bytes for state in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
+        if self.is_message_quota_reached():
             shortages[MESSAGE_QUOTA] = []
         # A disk that is already low has a report of its own.
         if measure_key_room(self._node).is_short and not self._node.capacity.disk.is_low:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from http import HTTPStatus
 
 from flowplane_engine.node.server import Limits, Method, frames
+from flowplane_engine.node.server.admission import Place
 from flowplane_engine.node.server.connection import Connection
 from flowplane_engine.node.server.frames import encode_frame
 from flowplane_engine.node.server.http import HttpResponse, serve_nothing
@@ -123,7 +124,7 @@ def _route(head):
 async def _serve(data):
     def switch(_, transport, received):
         nonlocal connection
-        connection = Http1Connection(_route, LIMITS, budget, ended.append, lambda: None)
+        connection = Http1Connection(_route, LIMITS, budget, ended.append, lambda: None, Place())
         connection.connection_made(transport)
         connection.data_received(received)
 
@@ -131,7 +132,7 @@ async def _serve(data):
     budget = ByteBudget(LIMITS.buffered_bytes)
     methods = {"/test/Echo": Method(BytesValue, _echo)}
     connection = Connection(
-        methods, _route, LIMITS, budget, on_lost=ended.append, on_http1=switch, find_wait=lambda: None
+        methods, _route, LIMITS, budget, on_lost=ended.append, on_http1=switch, find_wait=lambda: None, place=Place()
     )
     connection.connection_made(_Transport())
     for piece in filter(None, data.split(PAUSE)):

@@ -93,6 +93,16 @@ def test_requests_share_one_token_that_no_other_password_opens(node, endpoint):
     assert node.ask("wrong").status == 401
 
 
+def test_a_password_names_its_credential_once_it_has_a_token_and_that_is_no_use_of_the_engine(node):
+    assert node.access.identify(basic()) is None
+    node.ask()
+    node.verifier.used_at = 0.0
+
+    assert node.access.identify(basic()) == CLIENT_ID
+    assert node.access.identify(basic("wrong")) is None
+    assert node.verifier.used_at == 0.0
+
+
 def test_a_token_is_renewed_after_half_its_lifetime(node, clock):
     first = node.ask()
     clock.now += 301

@@ -9,6 +9,7 @@ from flowplane_engine.node.errors import Overloaded
 from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from flowplane_engine.node.partitions import partition
 from flowplane_engine.node.partitions.capacity import Shortage
+from flowplane_engine.support.refused_clients import REFUSED_CLIENTS
 from grpc import StatusCode
 from grpc_health.v1 import health_pb2
 from pyzeebe.proto import gateway_pb2 as pb
@@ -136,6 +137,22 @@ def test_low_disk_space_rejects_new_instances_but_lets_jobs_complete(harness):
         harness.start()
     (job,) = harness.activate("pay")
     harness.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+
+def test_full_queues_are_reported_as_such_and_a_shortage_is_not(harness, monkeypatch):
+    monkeypatch.setattr(REFUSED_CLIENTS, "_refused_at", {})
+    harness.deploy(process(start(), end()))
+    harness.capacity.shortage = Shortage.DISK_LOW
+    with refused(StatusCode.RESOURCE_EXHAUSTED, "disk is nearly full"):
+        harness.start()
+    assert REFUSED_CLIENTS.list_recent() == []
+
+    harness.capacity.shortage = None
+    harness.partition.cells.full_outboxes = frozenset({2})
+    with refused(StatusCode.RESOURCE_EXHAUSTED):
+        harness.start()
+
+    assert REFUSED_CLIENTS.list_recent() == ["queues"]
 
 
 def test_low_disk_space_rejects_a_command_that_nobody_has_classified(harness):

@@ -23,7 +23,8 @@ class Service:
     By plain HTTP, `/echo`, `/wait` and `/break` do the same.
     """
 
-    def __init__(self, limits=DEFAULTS, certificate=None, authorize=None):
+    def __init__(self, limits=DEFAULTS, certificate=None, authorize=None, identify=None):
+        self._identify = identify
         self._limits, self._certificate = limits, certificate
         self.methods = {
             "/test.Service/Echo": Method(BytesValue, self._echo, authorize=authorize),
@@ -57,7 +58,7 @@ class Service:
 
     async def _start(self):
         self._gate = asyncio.Event()
-        self.server = RpcServer(self.methods, self._route, limits=self._limits)
+        self.server = RpcServer(self.methods, self._route, limits=self._limits, identify=self._identify)
         await self.server.start("127.0.0.1", 0, self._certificate)
         self.port = self.server.port
 

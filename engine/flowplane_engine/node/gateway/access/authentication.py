@@ -12,6 +12,7 @@ from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, Miss
 
 from flowplane_engine.node.gateway.access.audiences import Audiences
 from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
+from flowplane_engine.node.server.admission import FLOWPLANE, NOBODY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
 from flowplane_shared.sleep import PASSIVE_SCOPE
@@ -33,6 +34,8 @@ VIEW_SUFFIX = "/view"
 SCOPED_SUFFIX = "/scoped"
 _SUFFIXES = ("", VIEW_SUFFIX, SCOPED_SUFFIX)
 
+# The holder of a token without a subject.
+_UNNAMED = "unnamed"
 _MISSING = "This engine needs an access token, in the header `authorization: Bearer TOKEN`."
 _NOT_SIGNED = "The access token is not signed with a key that this engine accepts."
 _EXPIRED = "The access token has expired."
@@ -127,6 +130,19 @@ class TokenVerifier:
             return Scope.CREDENTIAL not in self.read_scopes(header)
         except Refused:
             return False
+
+    def identify(self, header: str) -> str:
+        """Return whose valid token a header has, without counting a use. Only Flowplane has tokens for the view."""
+        used_at, first_used_at = self.used_at, self.first_used_at
+        try:
+            scopes = self.read_scopes(header)
+        except Refused:
+            return NOBODY
+        finally:
+            self.used_at, self.first_used_at = used_at, first_used_at
+        if Scope.CREDENTIAL not in scopes:
+            return FLOWPLANE
+        return next((it.removeprefix(ACTOR_PREFIX) for it in scopes if it.startswith(ACTOR_PREFIX)), _UNNAMED)
 
     def explain_revocation(self, header: str, *, is_new_version: bool = False) -> str:
         """Return why an admitted call must end, or "".

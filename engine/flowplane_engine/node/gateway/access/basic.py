@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from flowplane_engine.node.gateway.access.token_exchange import TokenExchange, refuse_password
+from flowplane_engine.node.server.admission import NOBODY
 from flowplane_engine.node.server.http import FileResponder, check_body_length, describe_refusal
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.protocol.refusals import Refused
@@ -61,6 +62,18 @@ class BasicAccess:
             if isinstance(responder, FileResponder):
                 return FileResponder(respond, responder.max_body_bytes)
         return respond
+
+    def identify(self, header: str) -> str | None:
+        """Return whose header this is, or None for a password without a valid token, which it may still get."""
+        scheme, _, encoded = header.partition(" ")
+        if scheme.lower() != "basic":
+            return self._verifier.identify(header)
+        try:
+            credentials = _read_credentials(encoded)
+        except Refused:
+            return NOBODY
+        bearer = self._exchange.read_kept(credentials)
+        return None if bearer is None else self._verifier.identify(bearer) or None
 
     def explain_revocation(self, header: str, *, is_new_version: bool = False) -> str:
         """Return why the admitted calls with this header must end, or "". The header may have any scheme."""

@@ -107,6 +107,11 @@ class TokenExchange:
             self._start(kept.digest, credentials)
         return header
 
+    def read_kept(self, credentials: str) -> str | None:
+        """Return the header of the kept token, without checking or renewing it."""
+        kept = self._tokens.by_digest.get(hash_credentials(credentials))
+        return None if kept is None else f"Bearer {self._tokens.decrypt(kept, credentials)}"
+
     async def fetch(self, credentials: str) -> str:
         """Return the header of a new token, or raise `Refused`. Concurrent callers share one request."""
         if not self._url.netloc:
