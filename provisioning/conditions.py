@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from provisioning.domain.cells import HELD_BY_MONITORS
+from provisioning.domain.client_limits import explain_refusals
 from provisioning.domain.enums import Condition, ConditionStatus, ConditionType, StepKind, is_true
 from provisioning.domain.health import RESIZE_WITHOUT_NODE, Health, NodeState, describe_missing
 from provisioning.domain.history_losses import ALERTED_FOR, REPORTED_FOR, HistoryState
@@ -73,6 +74,7 @@ TEXTS = {
     ConditionType.HISTORY_KEPT: ConditionText("History", "Complete", "Incomplete"),
     ConditionType.NODES_HEALTHY: ConditionText("Nodes", "Healthy", "Degraded"),
     ConditionType.DISKS_SIZED: ConditionText("Disks", "As sized", "Too small"),
+    ConditionType.CLIENTS_ADMITTED: ConditionText("Clients", "Admitted", "Refused"),
 }
 
 
@@ -145,6 +147,20 @@ def derive_nodes(
         Condition(kind, ConditionStatus.FALSE, *entry, observed_generation=desired.spec_generation)
         for kind, entry in entries.items()
     )
+
+
+def derive_clients(
+    desired: DesiredCluster, observed: ObservedCluster | None, *, is_refused_by_edge: bool
+) -> tuple[Condition, ...]:
+    """Return `ClientsAdmitted` if it is False."""
+    if desired.lifecycle is not Lifecycle.RUNNING:
+        return ()
+    nodes = observed.clients if observed else {}
+    entry = explain_refusals(nodes, is_single=desired.size.nodes == 1, is_refused_by_edge=is_refused_by_edge)
+    if entry is None:
+        return ()
+    kind = ConditionType.CLIENTS_ADMITTED
+    return (Condition(kind, ConditionStatus.FALSE, *entry, observed_generation=desired.spec_generation),)
 
 
 def as_failing_over(conditions: Sequence[Condition]) -> tuple[Condition, ...]:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Self
 
+from provisioning.domain.client_limits import LOCKOUT_REASONS
 from provisioning.domain.spec import Lifecycle
 
 
@@ -28,6 +29,7 @@ class ConditionType(StrEnum):
     HISTORY_KEPT = "HistoryKept"
     NODES_HEALTHY = "NodesHealthy"
     DISKS_SIZED = "DisksSized"
+    CLIENTS_ADMITTED = "ClientsAdmitted"
 
 
 class ConditionStatus(StrEnum):
@@ -322,7 +324,7 @@ def summarize(
     if lifecycle is Lifecycle.SUSPENDED:
         return Phase.SUSPENDED if is_converged else Phase.SUSPENDING
     if is_converged and is_true(current, ConditionType.AVAILABLE):
-        return Phase.HEALTHY
+        return Phase.DEGRADED if any(it.reason in LOCKOUT_REASONS for it in current) else Phase.HEALTHY
     # A new engine may serve before its creation is complete.
     if not was_healthy or during is Phase.CREATING:
         return Phase.CREATING

@@ -91,6 +91,7 @@ class Feature(Enum):
         "*Move timer* can take a whole tree of instances, and names the called instances that it leaves out. A "
         "resumption counts overdue timers, and can shift them."
     )
+    CONNECTION_RESERVE = "A full node still admits the console, and reports the limits that refuse its clients."
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +197,7 @@ TABLE = (
             Feature.SEALING_KEY_FILE,
         ),
     ),
-    ReleaseEntry("1.10.0", EngineKind.OWN, data_format=8, adds=(Feature.TREE_TIMERS,)),
+    ReleaseEntry("1.10.0", EngineKind.OWN, data_format=8, adds=(Feature.TREE_TIMERS, Feature.CONNECTION_RESERVE)),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

@@ -13,6 +13,7 @@ from hashlib import sha256
 from uuid import UUID
 
 from provisioning.domain.cells import FIRST_CELL, cell_of
+from provisioning.domain.client_limits import NodeClients
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.sleep import ObservedSleep
@@ -394,6 +395,7 @@ class ObservedCluster:
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
+        clients: by node id, the limits at which the node refuses clients, and who holds its connections.
         shortage: why all nodes of a cell reject new work although the engine is `available`, or "".
         management_failure: why Flowplane cannot manage a node that takes clients, or "".
         release: the region's progress in preparing the desired release.
@@ -439,6 +441,7 @@ class ObservedCluster:
     healthy_partitions: int = 0
     open_partitions: int = 0
     client_failure: str = ""
+    clients: Mapping[int, NodeClients] = field(default_factory=dict)
     shortage: str = ""
     management_failure: str = ""
     release: ReleaseState = ReleaseState.ABSENT

@@ -337,6 +337,8 @@ class Cluster(OwnedByOrganization):
     was_healthy = models.BooleanField(default=False)
     # Unlike the condition's own time, this leaves out the cluster's creation and any suspension.
     unavailable_since = models.DateTimeField(null=True, editable=False)
+    # When its region's edge has last refused one of its clients. The clock process clears it after a quiet time.
+    edge_refused_at = models.DateTimeField(null=True, editable=False)
     # Since when a known fault has kept the clients of a rollout or a resize waiting.
     failing_since = models.DateTimeField(null=True, editable=False)
     # The first failed attempt to bring the current revocations to all nodes.

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from typing import NamedTuple
+from uuid import UUID
 
 import urllib3
 from django.conf import settings
 from django.db.models import Q, Window
-from django.db.models.functions import Random, RowNumber
+from django.db.models.functions import Now, Random, RowNumber
 
-from provisioning import trust
+from provisioning import trust, workqueue
 from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.models import Cluster
@@ -22,6 +25,10 @@ PROBES_PER_REGION = 3
 # Clusters' shares shrink as an edge fills, and are down to their minimum at three quarters.
 CROWDED_SHARE = 0.5
 FULL_SHARE = 0.98
+# Each run asks one of an edge's pods, so a refusal at another pod may be seen only some runs later.
+REFUSALS_SHOWN = timedelta(minutes=2)
+_RECENT_REFUSAL_SECONDS = 60
+_REFUSAL = re.compile(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,12});")
 _TIMEOUT_SECONDS = 3.0
 _UNAVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.FALSE}]
 
@@ -33,10 +40,12 @@ class EdgeLoad(NamedTuple):
     refused: int
     # The waker does not answer, or reports that it cannot wake a cluster.
     lacks_waker: bool
+    # The clusters whose clients it has just refused.
+    refused_clusters: frozenset[UUID]
 
 
 def keep_edge_states() -> None:
-    """Store which regions' edges are down or crowded, or lack a working waker."""
+    """Store which regions' edges are down or crowded, or lack a working waker, and whose clients they refuse."""
     down = {region for region, connected in probe_edges().items() if not any(connected)}
     crowded = set()
     lacks_waker = set()
@@ -48,7 +57,25 @@ def keep_edge_states() -> None:
             crowded.add(region)
         if load is not None and load.lacks_waker and _needs_waker(region):
             lacks_waker.add(region)
+        if load is not None and load.refused_clusters:
+            _record_refusals(region, load.refused_clusters)
+    _forget_refusals()
     kept.keep(EDGE_FIGURES, {"down": sorted(down), "crowded": sorted(crowded), "lacks_waker": sorted(lacks_waker)})
+
+
+def _record_refusals(region_id: str, cluster_ids: frozenset[UUID]) -> None:
+    """Each is reconciled again, so that its condition names those who hold its connections now."""
+    rows = Cluster.objects.live().filter(region=region_id, pk__in=cluster_ids)
+    rows.update(edge_refused_at=Now())
+    for cluster_id in rows.values_list("pk", flat=True):
+        workqueue.enqueue(cluster_id)
+
+
+def _forget_refusals() -> None:
+    ended = Cluster.objects.filter(edge_refused_at__lt=Now() - REFUSALS_SHOWN)
+    for cluster_id in list(ended.values_list("pk", flat=True)):
+        ended.filter(pk=cluster_id).update(edge_refused_at=None)
+        workqueue.enqueue(cluster_id)
 
 
 def _needs_waker(region_id: str) -> bool:
@@ -88,6 +115,9 @@ def _read_load(host: str, port: int) -> EdgeLoad | None:
         with urllib3.HTTPConnectionPool(host, port, timeout=_TIMEOUT_SECONDS, retries=1) as pool:
             figures = pool.request("GET", "/", redirect=False).json()
         used_share = figures["connections"] / figures["limit"]
-        return EdgeLoad(used_share, int(figures["refused"]), figures.get("lacks_waker") is True)
+        # An operator's own proxy may have an earlier configuration, which lists no refusals.
+        refusals = _REFUSAL.findall(figures.get("refusals", ""))
+        recent = (UUID(name) for name, at in refusals if figures["now"] - int(at) <= _RECENT_REFUSAL_SECONDS)
+        return EdgeLoad(used_share, int(figures["refused"]), figures.get("lacks_waker") is True, frozenset(recent))
     except (urllib3.exceptions.HTTPError, ValueError, LookupError, TypeError, ZeroDivisionError):
         return None

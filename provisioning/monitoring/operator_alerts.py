@@ -290,6 +290,12 @@ OPERATOR_ALERTS = {
     "degraded": OperatorAlert(
         "Serving with an unhealthy node", Cluster, _degraded, lambda row: _message_of(row, ConditionType.NODES_HEALTHY)
     ),
+    "refusing": OperatorAlert(
+        "Refusing clients at a limit",
+        Cluster,
+        lambda rows: rows.managed().filter(conditions__contains=[{"type": ConditionType.CLIENTS_ADMITTED}]),
+        lambda row: _message_of(row, ConditionType.CLIENTS_ADMITTED),
+    ),
     "small_disk": OperatorAlert(
         "Disk smaller than its size",
         Cluster,

@@ -100,10 +100,10 @@ def read_due() -> None:
 
 
 def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
-    """Return those of a region's clusters in which a shortage may have begun or ended, then those that may grow."""
+    """Return the clusters in which a shortage or refusals may have begun or ended, then those that may grow."""
     is_filling = Q(reading__fill_percent__gte=sizing.WATCH_PERCENT)
     may_grow = HAS_CEILING & (is_filling | Q(reading__read_at__lt=Now() - GROWTH_INTERVAL))
-    is_urgent = Q()
+    is_urgent = Q(reading__nodes__contains=[{"refuses_clients": True}])
     for status in NodeStatus:
         if status.is_shortage:
             is_urgent |= Q(reading__nodes__contains=[{"status": status}])
@@ -159,6 +159,7 @@ def _read_figures(row: Cluster) -> None:
     _record(row, found)
     # A reconciliation collects the changes and corrects the conditions, and the next one may be hours away.
     has_changes = any(node.unaudited_changes for node in found)
+    has_changes |= _may_refuse_clients(row, found)
     if has_changes or _has_health_changed(row, found) or _has_reachability_changed(row, found):
         workqueue.enqueue(row.pk)
 
@@ -170,6 +171,12 @@ def _has_health_changed(row: Cluster, found: list[NodeFigures]) -> bool:
     faulty = {node_id for node_id, node in enumerate(found) if node.status.is_fault}
     serving = {node_id for node_id, node in enumerate(found) if node.status is NodeStatus.SERVING}
     return bool(faulty - shown or serving & shown)
+
+
+def _may_refuse_clients(row: Cluster, found: list[NodeFigures]) -> bool:
+    """Return whether a node refuses clients or has stopped doing so. The holders of its connections change too."""
+    is_shown = bool(conditions.message_of(conditions.from_json(row.conditions), ConditionType.CLIENTS_ADMITTED))
+    return is_shown or any(node.refuses_clients for node in found)
 
 
 def _has_reachability_changed(row: Cluster, found: list[NodeFigures]) -> bool:

@@ -148,7 +148,8 @@ def backoff_seconds(failures: int) -> float:
 
 def idle_seconds(region: Region, observed: ObservedCluster) -> float:
     """Return how long a converged cluster goes unobserved, unless it is enqueued."""
-    if observed.client_failure:  # no watch reports that clients can connect again
+    # No watch reports that clients can connect again, or who holds their connections.
+    if observed.client_failure or any(it.reached_limits for it in observed.clients.values()):
         return resync_seconds(region.cluster_count, observed, is_watched=False)
     if not observed.observe_requests:
         # The region has no shared API server. There, an observation has an age only if a watch has saved it.

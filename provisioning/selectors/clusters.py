@@ -102,6 +102,11 @@ class ClusterDetail:
         return conditions.message_of(self.conditions, ConditionType.NODES_HEALTHY)
 
     @property
+    def clients_warning(self) -> str:
+        """At which limits the cluster refuses clients, or ""."""
+        return conditions.message_of(self.conditions, ConditionType.CLIENTS_ADMITTED)
+
+    @property
     def archive_warning(self) -> str:
         """Why the engine cannot archive its log; "" if it can, or does not try."""
         return archive_warning(self.conditions)

@@ -15,6 +15,7 @@ from provisioning.conditions import (
     MAX_REVOCATION_DELAY,
     as_failing_over,
     derive,
+    derive_clients,
     derive_history,
     derive_nodes,
     from_json,
@@ -146,6 +147,7 @@ def _health_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> dict
         derived = as_failing_over(derived)
         health = health.while_failing_over()
     derived += derive_nodes(inputs.desired, observed, health, is_changing=_is_changing(inputs, result))
+    derived += derive_clients(inputs.desired, observed, is_refused_by_edge=row.edge_refused_at is not None)
     derived += derive_history(inputs.desired, observed, previous, now=inputs.now)
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
     is_available = is_true(conditions, ConditionType.AVAILABLE)

@@ -23,8 +23,9 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound,
 from flowplane_shared.sleep import PASSIVE_SCOPE
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
-from provisioning.backends.engine.view import TIMEOUTS, NoResponse, ViewClient
-from provisioning.domain.releases import is_at_least
+from provisioning.backends.engine.endpoint import CLOSED_AT_ONCE
+from provisioning.backends.engine.view import TIMEOUTS, ClosedAtOnce, NoResponse, ViewClient
+from provisioning.domain.releases import Feature, is_at_least, supports
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors import ClusterDetail
@@ -184,7 +185,7 @@ def send(
         if is_change and error.was_sent:
             raise OutcomeUnknown(_UNCONFIRMED, internal=str(error)) from None
         raise _explain_restart(cluster, str(error)) or ViewUnreachable(
-            _explain_silence(cluster), internal=str(error)
+            _explain_silence(cluster, error), internal=str(error)
         ) from None
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer | {"is_replay": True} if response.is_replay else answer
@@ -226,7 +227,10 @@ def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None
     return Restarting(f"{cause} Its workflows show again when its engine is ready.{doubt}", internal=internal)
 
 
-def _explain_silence(cluster: ClusterDetail) -> str:
+def _explain_silence(cluster: ClusterDetail, error: NoResponse) -> str:
+    has_reserve = supports(cluster.situation.release, Feature.CONNECTION_RESERVE)
+    if isinstance(error, ClosedAtOnce) and cluster.is_answering and not has_reserve:
+        return f"Flowplane cannot reach this cluster’s history. {CLOSED_AT_ONCE}"
     if cluster.is_available:
         return _UNREACHABLE
     return "Flowplane cannot reach this cluster’s history, and the cluster is not healthy. Its overview says why."

@@ -8,12 +8,15 @@ from contextlib import ExitStack, suppress
 from uuid import uuid4
 
 import pytest
+from django.db.models import F
 
+from provisioning import reconciler, selectors
 from provisioning.backends.engine import tls
 from provisioning.models import Cluster, KeptFigures
 from provisioning.monitoring import edges
 from tests.provisioning.backends.conftest import make_authority
-from tests.provisioning.conftest import make_clusters, region
+from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan, region
+from tests.provisioning.helpers import create_healthy
 from tests.waiting import wait_until
 from tools.edge import DOMAIN, LOOPBACK, running_edge
 from tools.scratch import free_port
@@ -113,6 +116,31 @@ def test_the_clock_process_reads_the_load(db, settings, edge, held, greedy, down
     edges.keep_edge_states()
 
     assert KeptFigures.objects.get(name="edges").figures == {"down": down, "crowded": crowded, "lacks_waker": []}
+
+
+def test_each_refused_cluster_has_a_condition_until_the_refusals_have_ended(
+    settings, tmp_path, engine_port, held, alice, region
+):
+    put_on_plan(alice, "team")
+    rows = [create_healthy(alice, cluster_request(name=name)) for name in ("first", "second", "modest")]
+
+    def list_warnings():
+        edges.keep_edge_states()
+        for row in rows:
+            reconciler.reconcile_once(row.pk)
+        return ["its share" in selectors.cluster(alice.actor, row.pk).clients_warning for row in rows]
+
+    engines = {row.pk: LOOPBACK for row in rows}
+    with running_edge(tmp_path, engines, engine_port, limit=LIMIT, cluster_limit=12) as edge:
+        settings.EDGE_HEALTH = {rows[0].region_id: (LOOPBACK, edge.health)}
+        for row in (rows[0], rows[1], rows[1]):
+            open_all(edge, held, row.pk)
+        assert list_warnings() == [True, True, False]
+        assert json.loads(edge.read())["refusals"].count(";") == 2
+        held.close()
+
+    Cluster.objects.update(edge_refused_at=F("edge_refused_at") - 2 * edges.REFUSALS_SHOWN)
+    assert list_warnings() == [False, False, False]
 
 
 @pytest.mark.parametrize("sleeps", [False, True])

@@ -111,6 +111,7 @@ def break_rows(person):
         "history": {"conditions": [{"type": "HistoryKept", "status": "False", "reason": "HistoryLost"}]},
         "data_loss": {"data_loss": DataLoss((0, 1), (2,)).to_json()},
         "small_disk": {"conditions": [{"type": "DisksSized", "status": "False", "reason": "DiskTooSmall"}]},
+        "refusing": {"conditions": [{"type": "ClientsAdmitted", "status": "False", "reason": "ConnectionLimit"}]},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},

@@ -16,6 +16,7 @@ ONLY_IF_FALSE = {
     ConditionType.MANAGEABLE,
     ConditionType.REVOCATIONS_DELIVERED,
     ConditionType.HISTORY_KEPT,
+    ConditionType.CLIENTS_ADMITTED,
 }
 
 

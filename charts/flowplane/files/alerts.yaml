@@ -257,6 +257,14 @@ groups:
           concern: deadline
           summary: The deadline has passed for {{ $value }} operations in {{ $labels.region }}.
           runbook: docs/runbook.md#an-operation-has-missed-its-deadline
+      - alert: FlowplaneClientsRefused
+        expr: max without (instance, pod) (flowplane_concerns{concern="refusing"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          concern: refusing
+          summary: A limit refuses the clients of {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#a-cluster-refuses-clients
       - alert: FlowplaneDisksTooSmall
         expr: max without (instance, pod) (flowplane_concerns{concern="small_disk"}) > 0
         for: 30m

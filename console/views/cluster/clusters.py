@@ -235,6 +235,7 @@ def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) ->
         detail.history_warning,
         detail.cells_warning,
         detail.nodes_warning,
+        detail.clients_warning,
         *([operation.waits_for, operation.error_message] if operation else []),
     ]
     if refusal := policy.maintenance_refusal(detail.situation):

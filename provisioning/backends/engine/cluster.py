@@ -130,6 +130,7 @@ def with_reports(
         history=_find_worst_history(desired, reports),
         attention=max((it.attention for it in first if it.attention is not None), default=None),
         has_monitors=has_monitors,
+        clients={node_id: report.clients for node_id, report in reports.items()},
         sleep=reports[0].sleep if 0 in reports else observed.sleep,
         waits_for=observed.waits_for or (HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
     )

@@ -16,6 +16,11 @@ _CHECK_SECONDS = 2.0
 UNREACHABLE = (
     "The engine runs, but its address accepts no connections. An operator must check the network path to the engine."
 )
+CLOSED_AT_ONCE = (
+    "The engine runs, but its address closes new connections at once. An engine before release 1.10.0 does that at its "
+    "limit of 1,000 connections, and an edge at the cluster’s share of connections. Close some connections. If your "
+    "clients have only a few, an operator must check the network path to the engine."
+)
 
 
 def connect(address: str, *, authority: str, seconds: float, edge: tuple[str, int] | None = None) -> HTTPSConnection:
@@ -44,6 +49,11 @@ def find_client_failure(address: str, authority_file: Path, edge: tuple[str, int
     return _try_to_connect(address, authority, edge) and _try_to_connect(address, authority, edge)
 
 
+def was_closed_at_once(error: BaseException) -> bool:
+    """Return whether `connect` has failed because the other side accepted the connection, and then closed it."""
+    return isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionResetError | BrokenPipeError)
+
+
 def describe_rejection(reason: str) -> str:
     """Return the message for a certificate that clients reject."""
     return f"Clients reject the engine's certificate: {reason}. If this lasts, an operator must act."
@@ -54,8 +64,8 @@ def _try_to_connect(address: str, authority: str, edge: tuple[str, int] | None) 
         connect(address, authority=authority, seconds=_CHECK_SECONDS, edge=edge).close()
     except ssl.SSLCertVerificationError as error:
         return describe_rejection(error.verify_message.rstrip("."))
-    except (OSError, HTTPError):
-        return UNREACHABLE
+    except (OSError, HTTPError) as failure:
+        return CLOSED_AT_ONCE if was_closed_at_once(failure) else UNREACHABLE
     return ""
 
 

@@ -12,6 +12,7 @@ from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.losses import read_last_fault
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus, read_sleep
 from provisioning.backends.engine.stores.manifests import KEY_ID, MAX_KEY_IDS
+from provisioning.domain.client_limits import NodeClients
 
 _MAX_NUMBER = 2**53
 _VERSION = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){2}")
@@ -68,6 +69,7 @@ class NodeFigures:
     history_bytes: int | None = None
     memory_percent: int | None = None
     is_ready_to_sleep: bool = False
+    refuses_clients: bool = False
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -89,6 +91,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
             view=_read_view(body),
             is_ready_to_sleep=read_sleep(body).is_due,
+            refuses_clients=bool(NodeClients.from_status(body).reached_limits),
             history_lost_at_ms=read_last_fault(body),
             load=_load(body.get("load")),
             led_partitions=_count_led(body),

@@ -14,6 +14,7 @@ from common.errors import Permanent, Temporary
 from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
 from provisioning.backends.engine.losses import read_damaged_backups, read_history
+from provisioning.domain.client_limits import NodeClients
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.operator_notes import with_note
@@ -246,6 +247,7 @@ class NodeReport:
     data_format: int = 0
     history_limit_mib: int | None = None
     sleep: ObservedSleep = field(default_factory=ObservedSleep)
+    clients: NodeClients = field(default_factory=NodeClients)
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -316,6 +318,7 @@ class Node:
                 history=read_history(body),
                 history_limit_mib=int(body["history_limit_bytes"]) // 2**20 if "history_limit_bytes" in body else None,
                 sleep=read_sleep(body),
+                clients=NodeClients.from_status(body),
                 damaged_backups=read_damaged_backups(body),
                 data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,
                 has_monitors=None if body.get("has_monitors") is None else body["has_monitors"] is True,

@@ -18,7 +18,7 @@ from urllib3.exceptions import HTTPError
 
 from common import pools
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
-from provisioning.backends.engine.endpoint import connect
+from provisioning.backends.engine.endpoint import connect, was_closed_at_once
 
 # A node gives up on its view after 11 s. The sum stays below the 30 s for which a database transaction may be idle.
 TIMEOUTS: Final = RequestTimeouts(connect=3.0, read=12.0)
@@ -37,6 +37,10 @@ class NoResponse(Exception):
     def __init__(self, reason: str, *, was_sent: bool) -> None:
         super().__init__(reason)
         self.was_sent = was_sent
+
+
+class ClosedAtOnce(NoResponse):
+    """The endpoint has closed a new connection, as a full node of a release before 1.10.0 does."""
 
 
 class ViewClient:
@@ -123,7 +127,8 @@ class ViewClient:
         try:
             return connect(self._address, authority=self._authority, seconds=self._timeouts.connect, edge=self._edge)
         except _NETWORK_ERRORS as error:
-            raise NoResponse(f"cannot connect to {self._address}: {error}", was_sent=False) from None
+            kind = ClosedAtOnce if was_closed_at_once(error) else NoResponse
+            raise kind(f"cannot connect to {self._address}: {error}", was_sent=False) from None
 
 
 def _read_body(response: BaseHTTPResponse, deadline: float) -> bytes:

@@ -14,6 +14,7 @@ from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NodeFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.sleep import find_phase, lacks_room
+from provisioning.domain.client_limits import NodeClients
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.sleep import ObservedSleep
 from provisioning.errors import RegionUnreachable
@@ -68,6 +69,7 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
             damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)
             report = replace(report, history=(state, message), damaged_backups=damaged)
             report = replace(report, unreachable_cells=tuple(report.unreachable_cells))
+            report = replace(report, clients=NodeClients.from_status(saved["clients"]))
             loss = DataLoss.from_json(saved["data_loss"]) if saved["data_loss"] else None
             return replace(report, status=NodeStatus(report.status), data_loss=loss), age_seconds
     return ask_for_report(node, process), 0.0

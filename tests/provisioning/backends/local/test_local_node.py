@@ -1,6 +1,7 @@
 """How the local backend observes real nodes."""
 
 import signal
+from contextlib import ExitStack
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
@@ -11,7 +12,7 @@ from django.conf import settings
 from joserfc.jwk import ECKey
 
 from provisioning import conditions, planner
-from provisioning.backends.engine import tls
+from provisioning.backends.engine import endpoint, tls
 from provisioning.backends.local import status
 from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.files import write_atomically
@@ -23,6 +24,9 @@ from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import await_change, await_observed, follow
 
 pytestmark = pytest.mark.engine
+
+# With an empty SETTINGS frame, after which a connection may stay idle (RFC 9113, section 3.4).
+HTTP_2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes.fromhex("000000 04 00 00000000")
 
 
 @pytest.fixture
@@ -68,6 +72,25 @@ def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatc
     assert harness.backend.observe(restored).data is TaskState.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
     assert not harness.backend.observe(cluster).available
+
+
+@pytest.mark.faults
+def test_the_watch_reports_a_full_node_which_still_takes_flowplanes_connections(harness, cluster):
+    harness.start(cluster)
+    address = await_observed(harness.backend, cluster, lambda observed: observed.available).endpoint.grpc
+    authority = harness.settings.ca_cert.read_text()
+
+    with follow(harness.backend) as changes, ExitStack() as held:
+        for _ in range(1110):
+            connection = endpoint.connect(address, authority=authority, seconds=20)
+            held.callback(connection.close)
+            connection.send(HTTP_2_PREFACE)
+        await_change(changes, cluster.cluster_id, lambda: harness.backend.observe(cluster).clients[0].reached_limits)
+        observed = harness.backend.observe(cluster)
+
+    (condition,) = conditions.derive_clients(cluster, observed, is_refused_by_edge=False)
+    assert "limit of 1,000 connections. Clients that have shown no valid token hold" in condition.message
+    assert (observed.available, observed.client_failure) == (True, "")
 
 
 def test_a_certificate_is_renewed_while_the_node_runs(harness, cluster):
