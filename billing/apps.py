@@ -11,7 +11,7 @@ class BillingConfig(AppConfig):
         from billing.services import budget_evaluation, terms_of_service  # noqa: PLC0415
         from billing.services.collecting import payment_mails  # noqa: PLC0415
         from billing.services.invoicing import hold_mails, invoice_mails  # noqa: PLC0415
-        from billing.services.prices import price_mails  # noqa: PLC0415
+        from billing.services.prices import plan_mails, price_mails  # noqa: PLC0415
         from tenants import mail  # noqa: PLC0415
         from tenants.services.organizations import transfer_requested  # noqa: PLC0415
 
@@ -20,6 +20,7 @@ class BillingConfig(AppConfig):
         hold_mails.register_topics()
         invoice_mails.register_topics()
         payment_mails.register_topics()
+        plan_mails.register_topic()
         price_mails.register_topics()
         terms_of_service.follow_new_organizations()
         transfer_requested.connect(refuse_transfer_of_debt)

@@ -72,6 +72,11 @@ class BillingAccount(OwnedByOrganization, PartyDetails):
         return str(self.organization)
 
     @property
+    def has_address(self) -> bool:
+        """Whether the address is complete. Not every country has postcodes."""
+        return bool(self.street and self.city and self.country)
+
+    @property
     def vat_id_status(self) -> VatIdStatus:
         """What the last check of the present VAT ID found."""
         return VatIdStatus(self.vat_status) if self.checked_vat_id == self.vat_id else VatIdStatus.UNCONFIRMED

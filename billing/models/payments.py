@@ -131,6 +131,11 @@ class Payer(AtProvider):
         """Whether there is a card that may be charged with the installation's key."""
         return self.card_id not in ("", self.removed_card_id) and not self.is_elsewhere
 
+    @property
+    def has_valid_card(self) -> bool:
+        """Whether there is a card that its bank has not refused for good."""
+        return self.has_card and not self.is_card_refused
+
 
 class ProviderEvent(models.Model):
     """The id of an event that the provider has delivered, so that a repeat has no effect."""

@@ -89,8 +89,8 @@ class PaymentProvider(Protocol):
     def delete_customer(self, customer_id: str) -> None:
         """Delete a customer with its cards. One that is already gone is no error."""
 
-    def start_card_setup(self, customer_id: str, return_url: str) -> str:
-        """Return the address of the provider's page on which a person enters a card."""
+    def start_card_setup(self, customer_id: str, return_url: str, cancel_url: str) -> str:
+        """Return the address of the provider's page on which a person enters a card, or gives up."""
 
     def keep_newest_card(self, customer_id: str) -> Card | None:
         """Return the customer's newest card, and remove the others."""

@@ -132,7 +132,7 @@ class StripeProvider:
             self._api.customers.delete(customer_id)
 
     @_calling()
-    def start_card_setup(self, customer_id: str, return_url: str) -> str:
+    def start_card_setup(self, customer_id: str, return_url: str, cancel_url: str) -> str:
         """Open a Checkout session, which attaches the card to the customer for charges in their absence."""
         session = self._api.checkout.sessions.create(
             {  # type: ignore[arg-type]
@@ -140,7 +140,7 @@ class StripeProvider:
                 "customer": customer_id,
                 "payment_method_types": ["card"],
                 "success_url": return_url,
-                "cancel_url": return_url,
+                "cancel_url": cancel_url,
             }
         )
         return str(session.url)

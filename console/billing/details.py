@@ -1,19 +1,21 @@
-"""The page for an organization's billing details."""
+"""The forms and the page for an organization's billing details."""
 
 from __future__ import annotations
 
 import re
 from functools import partial
+from typing import Any
 
 from django import forms
 from django.contrib import messages
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods
 
 from billing.pricing.parties import list_countries
 from billing.selectors.accounts import get_account
 from billing.services.accounts import DETAILS, MAX_CC_EMAILS, change_details
+from console.previews import ShownPreview
 from console.views.common import call_service, organization_page, status_of
 from tenants.actor import Actor
 
@@ -43,6 +45,27 @@ class DetailsForm(forms.Form):
     def clean_cc_emails(self) -> list[str]:
         """Split the addresses, also as mail programs separate them."""
         return re.findall(r"[^\s,;]+", self.cleaned_data["cc_emails"])
+
+
+class AddressForm(DetailsForm):
+    """The details that a purchase asks for. It knows which stored details its page began with."""
+
+    cc_emails = None  # type: ignore[assignment]  # This is how a form drops an inherited field.
+    reference = None  # type: ignore[assignment]
+
+    def __init__(self, data: QueryDict | None, row: Any) -> None:
+        super().__init__(data, initial={name: getattr(row, name) for name in self.base_fields})
+        for name in ("street", "city", "country"):
+            self.fields[name].required = True
+        self.stored_id = ShownPreview.of(self.initial).id
+
+    def clean(self) -> None:
+        """Refuse once to replace what another tab or member has stored since the page was shown."""
+        if self.data.get("stored_id") != self.stored_id and self.has_changed():
+            raise forms.ValidationError(
+                "Nothing was saved, because the billing details have changed since you opened this page. "
+                "Check them on the page “Billing details”, or continue again to replace them."
+            )
 
 
 @require_http_methods(["GET", "POST"])

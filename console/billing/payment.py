@@ -5,29 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from django.conf import settings
-from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
-from django.shortcuts import redirect, render
+from django.shortcuts import render
 from django.views.decorators.http import require_GET, require_POST
 
-from billing.errors import ProviderUnavailable
 from billing.selectors.charges import list_payments, load_payment_overview
 from billing.services.collecting import cards, checkouts
-from common.errors import Conflict
+from console.billing.to_stripe import forward_to_stripe
 from console.navigation import organization_url
 from console.views.common import call_and_redirect, organization_page
 from provisioning.services import buying
 from tenants.actor import Actor
 from tenants.paging import parse_page
-
-
-class _AfterCommit(HttpResponse):
-    """Stands in for a response that takes long to make. Django calls `render` after the request's transaction."""
-
-    def __init__(self, respond: Callable[[], HttpResponse]) -> None:
-        super().__init__()
-        self.render = respond
 
 
 @require_GET
@@ -50,14 +39,14 @@ def payment_page(request: HttpRequest, actor: Actor) -> HttpResponse:
 def pay_now(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send the browser to Stripe's page for paying an invoice."""
     start = partial(checkouts.start_checkout, number=request.POST.get("invoice", ""))
-    return _AfterCommit(partial(_forward_to_stripe, request, actor, start))
+    return _visit_stripe(request, actor, start)
 
 
 @require_POST
 @organization_page
 def enter_card(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send the browser to Stripe's page for a new card."""
-    return _AfterCommit(partial(_forward_to_stripe, request, actor, cards.start_card_setup))
+    return _visit_stripe(request, actor, cards.start_card_setup)
 
 
 @require_POST
@@ -69,15 +58,6 @@ def remove_card(request: HttpRequest, actor: Actor) -> HttpResponse:
     return call_and_redirect(request, remove, success, organization_url(actor, "billing_payment"))
 
 
-def _forward_to_stripe(request: HttpRequest, actor: Actor, start: Callable[..., str]) -> HttpResponse:
+def _visit_stripe(request: HttpRequest, actor: Actor, start: Callable[..., str]) -> HttpResponse:
     page = organization_url(actor, "billing_payment")
-    try:
-        url = start(actor=actor, return_url=f"{settings.PUBLIC_URL}{page}&from_stripe=1")
-    except (Conflict, ProviderUnavailable) as error:
-        messages.error(request, error.message)
-        return redirect(page)
-    # Browsers apply the policy's `form-action` to a redirect too, and Stripe's page may have a custom domain.
-    response = render(request, "console/billing/to_stripe.html", {"url": url})
-    response.headers["Refresh"] = f"0; url={url}"
-    response.headers["Cache-Control"] = "no-store"
-    return response
+    return forward_to_stripe(request, partial(start, actor=actor), page, return_url=f"{page}&from_stripe=1")

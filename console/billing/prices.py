@@ -10,11 +10,11 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods
 
-from billing.pricing.descriptions import describe_prices
+from billing.entitlements import plan_of
 from billing.selectors.prices import get_prices
 from billing.services.prices.coupons import redeem_coupon
 from console.views.common import call_service, organization_page, status_of
-from provisioning.selectors.names import load_display_names
+from provisioning.selectors.shop import load_size_range
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -37,13 +37,11 @@ def prices(request: HttpRequest, actor: Actor) -> HttpResponse:
         if call_service(form, redeem):
             messages.success(request, "The coupon applies from now on.")
             return redirect("console:billing_prices")
-    outlook, size_names = get_prices(actor), load_display_names()["plan_type"]
-    current = outlook.current
-    rules = describe_prices(current.prices, current.currency, size_names) if current else []
+    outlook, sizes = get_prices(actor), load_size_range(actor.organization, plan_of(actor.organization))
     context = {
-        "current": current,
-        "rules": rules,
-        "increases": [(at, change.list_differences(size_names)) for at, change in outlook.increases.items()],
+        "current": outlook.current,
+        "rules": sizes.list_prices(outlook.current),
+        "increases": [(at, change.list_differences(sizes.names)) for at, change in outlook.increases.items()],
         "form": form,
         "may_redeem": Permission.BILLING_WRITE in actor.permissions,
     }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import budgets, details, downloads, invoices, payment, plans, prices, usage
+from console.billing import budgets, checkout, details, downloads, invoices, payment, plans, prices, usage
 
 urlpatterns: list[URLPattern] = [
     path("usage", usage.usage, name="usage"),
@@ -16,7 +16,9 @@ urlpatterns: list[URLPattern] = [
     path("payment/pay", payment.pay_now, name="billing_pay"),
     path("plans", plans.public_plans, name="plans"),
     path("plan", plans.plan_page, name="plan"),
-    path("plan/change", plans.plan_change, name="plan_change"),
+    path("plan/change", checkout.plan_change, name="plan_change"),
+    path("plan/change/address", checkout.plan_address, name="plan_address"),
+    path("plan/change/card", checkout.plan_card, name="plan_card"),
     path("budget", budgets.budget_page, name="budget"),
     path("budget/edit", budgets.budget_edit, name="budget_edit"),
     path("budget/simulation", budgets.budget_simulation, name="budget_simulation"),

@@ -10,6 +10,7 @@ from django.utils.html import format_html
 
 from billing.selectors.service import find_rules
 from billing.services.terms_of_service import accept_for_account
+from console.chosen_plan import remember_at_sign_up
 from tenants.auth import actor_for
 from tenants.auth.forms import RestrictedSignupForm
 
@@ -51,6 +52,8 @@ class TermsSignupForm(RestrictedSignupForm):
             self.fields["terms_version"] = TermsField(rules)
 
     def custom_signup(self, request: HttpRequest, user: Any) -> None:
-        """Record the new user's acceptance."""
+        """Record the new user's acceptance, and the plan that they came for."""
+        actor = actor_for(request, user)
+        remember_at_sign_up(request, actor)
         if version := self.cleaned_data.get("terms_version"):
-            accept_for_account(actor=actor_for(request, user), version=version)
+            accept_for_account(actor=actor, version=version)

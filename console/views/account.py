@@ -9,12 +9,14 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from billing.entitlements import count_free_organizations
 from billing.selectors.service import find_rules
 from billing.services.terms_of_service import accept_for_account
 from common.errors import ControlPlaneError, NotFound
+from console.chosen_plan import route_through_checkout
 from console.forms import OrganizationForm, SessionForm
 from console.forms.terms import TermsField
 from console.views.cluster.creation import create_first_cluster
@@ -67,9 +69,11 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         )
         if organization := call_service(form, create):
             auth.switch_organization(request, organization.pk)
+            first_page = reverse("console:clusters")
             if RUN_SAMPLE in request.POST:
-                return create_first_cluster(request, auth.act_in(request, organization.pk), organization.name)
-            return redirect("console:clusters")
+                member = auth.act_in(request, organization.pk)
+                first_page = create_first_cluster(request, member, organization.name)["Location"]
+            return redirect(route_through_checkout(actor, first_page))
     invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
     context = {"form": form, "invitations": invitations, "is_first": not selectors.organizations_of(actor)}
     return render(request, "console/organization_new.html", context, status=status_of(form))

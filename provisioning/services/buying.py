@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from hashlib import sha256
 from uuid import UUID
 
@@ -14,9 +15,10 @@ from django.db.models.functions import Now
 from billing.entitlements import count_free_organizations, plan_of
 from billing.enums import PlanRequirement
 from billing.errors import CardRequired, LimitReached, TermsNotAccepted
-from billing.models import Invoice, LimitException, PastSubscription, Plan, PriceBook, ServiceRules, TermsAcceptance
-from billing.plans import FREE, LIMITS, PlanTerms
+from billing.models import Invoice, PastSubscription, Plan, PriceBook, ServiceRules, TermsAcceptance
+from billing.plans import FREE, PlanTerms
 from billing.pricing.changes import NO_PRICES, PriceChange
+from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.providers import is_worth_collecting
 from billing.selectors import service
@@ -27,11 +29,13 @@ from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.service import PricedPlan
 from billing.services.accounts import check_plan
 from billing.services.collecting.cards import withdraw_card
+from billing.services.prices.plan_mails import confirm_change
 from billing.services.terms_of_service import accept_terms
-from common.errors import Conflict, ControlPlaneError, InvalidRequest
+from common.errors import Conflict, InvalidRequest
 from provisioning.models import Cluster
 from provisioning.selectors.costs import estimate_organization
 from provisioning.selectors.quota import measure_quota
+from provisioning.selectors.shop import load_limits
 from provisioning.services.validating import spending
 from tenants import audit
 from tenants.actor import Actor
@@ -98,10 +102,17 @@ def load_overview(actor: Actor) -> PlanOverview:
     )
 
 
-def preview_plan(*, actor: Actor, plan: str) -> PlanPreview:
-    """Compare the present plan with an offered one. Raises `InvalidRequest`, `NotPermitted`."""
+def preview_plan(*, actor: Actor, plan: str, may_be_present: bool = False) -> PlanPreview:
+    """Compare the present plan with an offered one. Raises `InvalidRequest`, `NotPermitted`.
+
+    Args:
+        may_be_present: also take the present plan, whether it is offered or not.
+    """
     actor.require(Permission.BILLING_READ)
-    offered = {row.slug: row for row in service.list_offered_plans()} if service.find_rules() else {}
+    rules = service.find_rules()
+    if rules and may_be_present and plan == plan_of(actor.organization).slug:
+        return _compare(actor.organization, Plan.objects.get(pk=plan))
+    offered = {row.slug: row for row in service.list_offered_plans()} if rules else {}
     if plan not in offered:
         raise InvalidRequest(f"This plan is not offered. Available: {', '.join(offered) or 'none'}.", field="plan")
     return compare_plans(actor.organization, offered[plan])
@@ -110,15 +121,17 @@ def preview_plan(*, actor: Actor, plan: str) -> PlanPreview:
 def compare_plans(organization_id: UUID, plan: Plan) -> PlanPreview:
     """Compare an organization's present plan with any other. Raises `InvalidRequest` if that lacks its currency."""
     check_plan(organization_id=organization_id, plan=plan, now=database_now())
+    return _compare(organization_id, plan)
+
+
+def _compare(organization_id: UUID, plan: Plan) -> PlanPreview:
     currency = load_currencies([organization_id])[organization_id]
     (target,) = service.price_plans([plan], organization_id, currency)
     old, new = load_current_prices(organization_id), target.current
-    own = LimitException.objects.for_organization(organization_id).values(*LIMITS).first() or {}
-    limits = {name: getattr(plan, name) if own.get(name) is None else own[name] for name in LIMITS}
     return PlanPreview(
         target,
         limits_before=plan_of(organization_id),
-        limits_after=PlanTerms(plan.slug, plan.name, **limits),
+        limits_after=load_limits(organization_id, plan),
         prices=PriceChange(old.prices if old else NO_PRICES, new.prices if new else NO_PRICES, currency),
         monthly_before=estimate_organization(organization_id, old),
         monthly_after=estimate_organization(organization_id, new),
@@ -129,7 +142,9 @@ def compare_plans(organization_id: UUID, plan: Plan) -> PlanPreview:
 def change_plan(
     *, actor: Actor, plan: str, terms_version: str = "", quote: str = "", is_dry_run: bool = False
 ) -> PlanPreview:
-    """Put the organization on an offered plan from this second on. A dry run raises the same errors.
+    """Put the organization on an offered plan from this second on, and confirm that by mail.
+
+    A dry run raises the same errors.
 
     Raises:
         Conflict: the organization has a contract, or the prices or terms are no longer those that the caller saw.
@@ -139,39 +154,46 @@ def change_plan(
     actor.require(Permission.PLAN_WRITE)
     organization = lock_organization(actor.organization)
     preview = preview_plan(actor=actor, plan=plan)
-    present = Plan.objects.get(pk=preview.limits_before.slug)
-    if present.slug == plan:
+    if preview.limits_before.slug == plan:
         return preview
     if quote not in ("", preview.quote):
         raise Conflict("The plan’s prices have changed since you saw them. Check them again.")
     rules = ServiceRules.objects.get()
-    _require_freedom_to_leave(organization.pk, present, rules)
     if terms_version:
         accept_terms(actor=actor, version=terms_version)
     if not service.has_accepted(organization.pk, rules):
         raise TermsNotAccepted(f"Accept version {rules.terms_version} of the terms first: {rules.terms_url}")
-    _require_fit(organization.pk, preview)
-    if plan == FREE.slug:
-        _require_free_place(actor)
-    _require_means(organization.pk, present, preview, rules)
+    check_change(actor, preview, rules)
 
     scope(organization_id=organization.pk)
     with connection.cursor() as cursor:
         cursor.execute("SELECT billing_choose_plan(%s)", [plan])
-    changes = {"plan": (present.name, preview.target.plan.name), "prices": (None, preview.prices.after.title)}
-    audit.record(actor, action="organization.plan_changed", target=organization, changes=changes)
+    event = audit.record(actor, action="organization.plan_changed", target=organization, changes=_describe(preview))
+    confirm_change(organization.pk, event)
     transaction.set_rollback(is_dry_run)
     return preview
 
 
-def find_refusal(*, actor: Actor, plan: str) -> str:
-    """Return why the plan cannot be chosen even after accepting the terms, or ""."""
-    rules = service.find_rules()
-    try:
-        change_plan(actor=actor, plan=plan, terms_version=rules.terms_version if rules else "", is_dry_run=True)
-    except ControlPlaneError as error:
-        return error.message
-    return ""
+def check_change(actor: Actor, preview: PlanPreview, rules: ServiceRules) -> None:
+    """Raise why the organization may not change to another plan. What a checkout can add is checked last."""
+    key, present = actor.organization, Plan.objects.get(pk=preview.limits_before.slug)
+    _require_freedom_to_leave(key, present, rules)
+    _require_fit(key, preview)
+    # The limit is the owner's, and another member only looks at the change.
+    if preview.limits_after.slug == FREE.slug and Permission.PLAN_WRITE in actor.permissions:
+        _require_free_place(actor)
+    _require_means(key, present, preview, rules)
+
+
+def _describe(preview: PlanPreview) -> dict[str, tuple[str | None, str]]:
+    prices = preview.prices
+    money = partial(format_money, currency=prices.currency)
+    return {
+        "plan": (preview.limits_before.name, preview.limits_after.name),
+        "prices": (None, prices.after.title),
+        "monthly_fee": (money(prices.before.monthly_fee), money(prices.after.monthly_fee)),
+        "average_month": (money(preview.monthly_before), money(preview.monthly_after)),
+    }
 
 
 @transaction.atomic

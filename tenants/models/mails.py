@@ -33,6 +33,7 @@ class MailKind(models.TextChoices):
     INVOICE_HELD = "invoice_held"
     INVOICE_ISSUED = "invoice_issued"
     INVOICE_OVERDUE = "invoice_overdue"
+    PLAN_CHANGED = "plan_changed"
     PRICES_RAISED = "prices_raised"
     SERVICE_NOTICE = "service_notice"
     CHARGE_FAILED = "charge_failed"

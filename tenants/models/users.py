@@ -64,6 +64,8 @@ class User(AbstractBaseUser, PermissionsMixin):
     # The terms of service that the user has accepted last.
     terms_version = models.CharField(max_length=40, default="", db_default="", editable=False)
     terms_accepted_at = models.DateTimeField(null=True, editable=False)
+    # The plan that the user chose as a visitor, until they have created an organization.
+    chosen_plan = models.CharField(max_length=32, default="", db_default="", editable=False)
 
     objects = UserManager()
 

@@ -31,8 +31,8 @@ from tests.views import ViewEngine
 VERIFYING = ("/api/v1/domains/<uuid:domain_id>/verify", "/domains/<uuid:domain_id>/verify")
 # These need Stripe: see tests/billing/payments/test_console.py.
 PAYING = ("/payment/card", "/payment/pay", "/api/v1/billing/pay")
-# These need the service rules: see tests/service/test_buying.py.
-PAYING += ("/payment/card/remove", "/plan", "/plan/change")
+# These need the service rules: see tests/service/test_buying.py and test_checkout.py.
+PAYING += ("/payment/card/remove", "/plan", "/plan/change", "/plan/change/address", "/plan/change/card")
 PAYING += ("/api/v1/billing/card", "/api/v1/billing/plan", "/api/v1/billing/terms")
 
 

@@ -240,6 +240,7 @@ REASONS = {
     "billing.ServiceRules.support_email": "written by an operator",
     "billing.TermsAcceptance.version": "written by an operator",
     "billing.TermsAcceptance.url": "written by an operator",
+    "tenants.User.chosen_plan": "written by an operator",
     "tenants.User.terms_version": "written by an operator",
     "billing.Plan.requirement": "chosen by an operator",
     "billing.Payer.removed_card_id": "the payment provider's id",

@@ -69,7 +69,7 @@ def test_whoever_may_create_a_cluster_sees_its_price_in_the_console(browser, bob
     preview = session.confirm(page("cluster_resize", orders) + "/plan", {"plan_type": "small-plus", "generation": 1})
     for text in ("€51.20", "€204.60", "10,000 instances a month included, then €0.05 per 1,000", "Your trial"):
         assert text in preview.content.decode()
-    assert "Running time, any other size" in text_of(session, page("billing_prices"))
+    assert "Running time, Small plus</th><td>€0.28 per hour" in text_of(session, page("billing_prices"))
 
 
 def test_the_rest_api_has_prices_in_the_catalogue_and_in_dry_runs(api, bob):

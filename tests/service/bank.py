@@ -22,6 +22,8 @@ class Bank(StripeProvider):
         self.customer_of, self.disputes, self.checkouts = {}, {}, {}
         # The customers about which an event is to be sent.
         self.news = []
+        # Where the latest page for a card leads, with a card and without one.
+        self.ways_back = None
 
     def identify(self):
         if self.is_down:
@@ -38,7 +40,8 @@ class Bank(StripeProvider):
     def delete_customer(self, customer_id):
         self.cards.pop(customer_id, None)
 
-    def start_card_setup(self, customer_id, return_url):
+    def start_card_setup(self, customer_id, return_url, cancel_url):
+        self.ways_back = return_url, cancel_url
         return customer_id
 
     def keep_newest_card(self, customer_id):

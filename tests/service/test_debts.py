@@ -82,6 +82,7 @@ def test_a_debt_ends_in_a_closure_without_an_operator(market, ada, orders, api):
     assert Closure.objects.get().state == "completed"
     assert not query_unpaid().exists()
     assert [it for it in subjects_for(ada) if "“Acorn”" in it and "being closed" not in it] == [
+        "“Acorn” has changed to the plan Team",
         "Reminder: “Acorn” will be suspended unless it pays",
         "Last reminder: “Acorn” will be suspended unless it pays",
         "“Acorn” is suspended until it pays",

@@ -6,6 +6,7 @@ The web server runs in this process, because the time is simulated, and no setti
 import re
 import threading
 from contextlib import closing
+from urllib.parse import urlsplit
 
 import pytest
 from django.core import mail as django_mail
@@ -80,6 +81,12 @@ class Journey:
         self.market.tick(seconds)
         self.user.open("/payment")
 
+    def return_from_stripe(self, button, way):
+        self.press(button)
+        self.page.wait_for_url(f"{self.stripe.url}/**")
+        _, session = self.stripe.sessions[self.page.url.rpartition("/")[2]]
+        self.page.goto(session[way])
+
     def turn_rules_on(self):
         self.become_operator()
         self.user.open("/operator/")
@@ -99,7 +106,7 @@ class Journey:
         self.user.open("/")
         self.press("Plans, prices and seller", "link")
         self.see("€29.00 a month")
-        self.press("Sign up", "link")
+        self.press("Choose Team", "link")
         self.page.get_by_label("Email").fill(self.user.email)
         self.page.get_by_label("Password").fill(PASSWORD)
         self.page.get_by_role("checkbox").check()
@@ -107,25 +114,26 @@ class Journey:
         self.press("Sign up")
         self.page.wait_for_url("**/confirm-email/")
         self.follow_last_mail()
-        self.press("Only confirm my address")
+        self.press("Confirm address")
         self.user.create_organization("Harbour Coffee")
 
     def buy(self):
-        self.user.open("/plan")
-        self.see("accepted version 2041-01")
-        self.press("Preview change to Team", "link")
-        self.see("requires a valid card")
-        self.press("Billing details", "link")
+        self.see("€29.00 instead of €0.00")
         self.page.locator("#id_street").fill("Kai 2")
         self.page.locator("#id_city").fill("Hamburg")
         self.page.locator("#id_country").select_option("DE")
-        self.page.locator("main .button.main").click()
-        self.user.open("/payment")
-        self.enter_card("Add card", DECLINES, seconds=600)
-        self.user.open("/plan/change?plan=team")
-        self.see("€29.00 instead of €0.00")
+        self.return_from_stripe("Continue to card", "cancel_url")
+        self.see("No card was added")
+        self.return_from_stripe("Add card", "success_url")
+        self.see("Waiting for Stripe")
+        self.stripe.attach_card(Payer.objects.get().customer_id, DECLINES)
+        self.market.tick(1)
+        self.see("Visa ending in 0341")
         self.press("Buy plan Team")
         expect(self.page.locator("main")).to_contain_text("Your plan is now Team.")
+        assert urlsplit(self.page.url).path == "/clusters"
+        self.user.open("/plan")
+        self.see("accepted version 2041-01")
         self.user.open("/clusters")
         self.user.preview_cluster("tills")
         self.user.create_cluster()
@@ -165,9 +173,10 @@ def test_a_visitor_buys_falls_behind_pays_and_returns_to_the_free_plan(market, s
         assert 6660 in list_taken(stripe)  # February, with 19 % VAT
 
         journey.user.open("/plan")
-        journey.press("Preview change to Free", "link")
+        journey.press("Choose Free", "link")
         journey.press("Change to Free")
-        journey.press("Manage payment", "link")
+        expect(journey.page.locator("main")).to_contain_text("Your plan is now Free.")
+        journey.user.open("/payment")
         journey.press("Remove card")
         expect(journey.page.locator("main")).to_contain_text("The card has yet to pay")
         market.pass_days(31)

@@ -23,8 +23,10 @@ SETUP_TIME = timedelta(minutes=10)
 SUSPENDED_INTERVAL = timedelta(seconds=20)
 
 
-def start_card_setup(*, actor: Actor, return_url: str) -> str:
+def start_card_setup(*, actor: Actor, return_url: str, cancel_url: str = "") -> str:
     """Return the address of the provider's page for a new card. Call it outside a transaction: it calls the provider.
+
+    A member who leaves that page without a card gets to `cancel_url`, or by default to `return_url` too.
 
     Raises:
         NotPermitted, Conflict, ProviderUnavailable.
@@ -32,12 +34,19 @@ def start_card_setup(*, actor: Actor, return_url: str) -> str:
     actor.require(Permission.BILLING_WRITE)
     provider, payers = load_provider(), Payer.objects.for_organization(actor.organization)
     payer = ensure_payer(actor=actor, provider=provider)
-    url = provider.start_card_setup(payer.customer_id, return_url)
+    url = provider.start_card_setup(payer.customer_id, return_url, cancel_url or return_url)
     with transaction_of(actor):
         wait = SUSPENDED_INTERVAL if actor.is_suspended_for_debt else SETUP_TIME
         payers.update(due_at=Least("due_at", Now() + wait), setup_started_at=Now())
         audit.record(actor, action="card.setup_started", target=payer)
     return url
+
+
+def request_card_check(*, actor: Actor) -> None:
+    """Let the clock process fetch the card now, so that a buyer need not wait for the provider's event."""
+    actor.require(Permission.BILLING_WRITE)
+    payers = Payer.objects.for_organization(actor.organization).filter(setup_started_at__isnull=False)
+    payers.update(due_at=Least("due_at", Now()))
 
 
 @transaction.atomic

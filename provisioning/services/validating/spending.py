@@ -60,10 +60,10 @@ def require_plan_conditions(organization_id: UUID, rules: ServiceRules, plan: Pl
     payer = Payer.objects.for_organization(organization_id).first()
     account = find_account(organization_id)
     missing = []
-    if payer is None or not payer.has_card or payer.is_card_refused:
+    if payer is None or not payer.has_valid_card:
         missing.append("a valid card on the page “Payment”")
     # Without an address, an invoice may stay a draft, which is never charged.
-    if not (account.street and account.city and account.country):
+    if not account.has_address:
         missing.append("an address on the page “Billing details”")
     if missing:
         raise CardRequired(

@@ -59,6 +59,7 @@ MEMBERS, CREDENTIALS = 20, 5
 # The root only redirects, and files are no pages.
 _LEFT_OUT = re.compile(
     r"/view(/|$)|/point-in-time|/archive/range|/maintenance/ID|^/closures/|^/mailbox$|^/$|/pdf$|/xml$|csv$"
+    r"|^/plan/change/"
 )
 _ACCOUNT_PAGES = ("account_email", "account_change_password", "mfa_index", "usersessions_list")
 _HISTORY = """
