@@ -35,12 +35,17 @@ def _do_nothing() -> None:
     pass
 
 
+def _never() -> bool:
+    return False
+
+
 class Place:
     """One connection's share of the server.
 
     Attributes:
         header: the authorization header that was last admitted. A request with another one must call `admit`.
-        holder: whose that header is, as `Identify` says.
+        holder: whose the connection is, as `Identify` says of the header `proof`.
+        is_busy: returns whether a call is in progress, which `drop` would leave without its response.
         drop: closes the connection at once.
     """
 
@@ -48,7 +53,9 @@ class Place:
         self._admission = admission
         self.header: str | None = None
         self.holder: str | None = NOBODY
+        self.proof = ""
         self.since = monotonic()
+        self.is_busy: Callable[[], bool] = _never
         self.drop: Callable[[], object] = _do_nothing
 
     def admit(self, header: str) -> None:
@@ -59,6 +66,7 @@ class Place:
 
     def release(self) -> None:
         """Give the place back, once the connection has ended."""
+        self.is_busy = _never
         self.drop = _do_nothing
         if self._admission is not None:
             self._admission.leave(self)
@@ -120,6 +128,7 @@ class Admission:
         # A worker's health checks carry no token, and its token may expire.
         if holder or not place.holder:
             place.holder = holder
+            place.proof = header
         if place in self._places or place.holder == FLOWPLANE:
             return
         if not self._promote(place):
@@ -133,8 +142,9 @@ class Admission:
     def forget_holders(self, explain_refusal: Callable[[str], str]) -> None:
         """Count the connections whose token was revoked as nobody's, so that they make way for other clients."""
         for place in self._places:
-            if place.header and explain_refusal(place.header):
+            if place.proof and explain_refusal(place.proof):
                 place.header = None
+                place.proof = ""
                 place.holder = NOBODY
 
     def list_reached_limits(self) -> set[ClientLimit]:
@@ -162,8 +172,8 @@ class Admission:
         return len(self._places) >= self._size
 
     def _find_holder(self, place: Place) -> str:
-        if place.holder is None and place.header and self.identify:
-            place.holder = self.identify(place.header)
+        if place.holder is None and place.proof and self.identify:
+            place.holder = self.identify(place.proof)
         return place.holder or NOBODY
 
     def _find_oldest_guest(self) -> Place | None:
@@ -172,6 +182,7 @@ class Admission:
     def _move_to_reserve(self, place: Place) -> None:
         # Its next request is admitted anew.
         place.header = None
+        place.since = monotonic()
         loop = asyncio.get_running_loop()
         self._reserve[place] = loop.call_later(self._limits.handshake_seconds, self._end_stay, place)
 
@@ -196,10 +207,16 @@ class Admission:
         return True
 
     def _find_stranger(self) -> Place | None:
-        """Return the oldest connection that has had time to show a credential, and has not."""
+        """Return the oldest idle connection that has had time to show a credential, and has not."""
         opened_before = monotonic() - self._limits.handshake_seconds
-        strangers = (place for place in self._places if place.since <= opened_before and not self._find_holder(place))
-        return next(strangers, None)
+        for place in self._places:
+            if place.holder or place.since > opened_before or place.is_busy():
+                continue
+            # Its token may have arrived before the key that has signed it.
+            place.holder = None
+            if not self._find_holder(place):
+                return place
+        return None
 
     def _note_refusal(self) -> None:
         self._has_refused = True

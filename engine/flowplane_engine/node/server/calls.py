@@ -66,6 +66,10 @@ class Calls:
     def __len__(self) -> int:
         return len(self._open)
 
+    def is_busy(self) -> bool:
+        """Return whether a call is arriving, running or being answered."""
+        return bool(self._open or self._handlers)
+
     @property
     def has_handlers(self) -> bool:
         """Whether a handler runs, if only to clean up after its call."""

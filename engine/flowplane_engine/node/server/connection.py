@@ -98,6 +98,7 @@ class Connection(asyncio.Protocol):
         """Set up a connection after its TLS handshake, if any."""
         self._transport = cast("asyncio.Transport", transport)
         self._place.drop = self._transport.abort
+        self._place.is_busy = self._calls.is_busy
         self._writer.open(self._transport)
         now = self._loop.time()
         self._opened_at = now

@@ -56,6 +56,7 @@ class Http1Connection(asyncio.Protocol):
         self._on_lost = on_lost
         self._find_wait = find_wait
         self._place = place
+        place.is_busy = self._is_busy
         self._is_waiting = False
         self._held_head: HttpHead | None = None
         self._deadline = Deadline(self._loop)
@@ -116,6 +117,9 @@ class Http1Connection(asyncio.Protocol):
             self._transport.pause_reading()
 
     # Shutdown
+
+    def _is_busy(self) -> bool:
+        return not self._is_idle
 
     def shut_down(self) -> None:
         """Close the connection once the request in progress has its response."""

@@ -74,6 +74,12 @@ def get(service, header):
         return response.status, response.will_close, response.read().decode()
 
 
+def outlast_the_handshake(service):
+    """A silent connection lasts for as long as the others have to show a token."""
+    with Wire(service.port) as late:
+        late.wait_for_end()
+
+
 def describe(service):
     async def read():
         admission = service.server.admission
@@ -157,18 +163,40 @@ def test_a_connection_without_a_valid_token_makes_way_for_a_credential(start, st
     service = start(handshake_seconds=0.5)
     first = credential("leaked") if is_revoked else ""
     oldest, *_ = hold(service, stack, first, credential("shop"), credential("shop"))
-    # This one lasts for as long as the others have to show a token.
-    with Wire(service.port) as late:
-        late.wait_for_end()
+    # A health check carries no token.
+    call(oldest, "", stream_id=3)
+    outlast_the_handshake(service)
 
     async def revoke():
-        service.server.recheck_calls(lambda header: "Revoked." if header == first else "")
+        service.server.recheck_calls(lambda header: "Revoked." if header and header == first else "")
 
     service.run(revoke())
     hold(service, stack, credential("billing"))
 
     oldest.wait_for_end()
     assert describe(service)["connections_by_credential"] == {"shop": 2, "billing": 1}
+
+
+def test_a_connection_with_a_call_in_progress_keeps_its_place(start, stack, credential):
+    service = start(handshake_seconds=0.5)
+    sender, *_ = hold(service, stack, "", credential("shop"), credential("shop"))
+    sender.send(sender.call(3, "/test.Service/Wait"))
+    outlast_the_handshake(service)
+
+    assert get(service, credential("late"))[0] == 503
+    assert describe(service)["anonymous_connections"] == 1
+
+
+def test_a_token_that_came_before_its_key_keeps_its_place(stack):
+    holders = {"Bearer early": "", "Bearer shop": "shop", "Bearer late": "late", "": ""}
+    limits = Limits(connections=PLACES, reserved_connections=RESERVE, handshake_seconds=0.5)
+    service = stack.enter_context(Service(limits, identify=holders.get))
+    hold(service, stack, "Bearer early", "Bearer shop", "Bearer shop")
+    holders["Bearer early"] = "early"
+    outlast_the_handshake(service)
+
+    assert get(service, "Bearer late")[0] == 503
+    assert describe(service)["connections_by_credential"] == {"shop": 2, "early": 1}
 
 
 def test_the_report_lasts_while_the_server_is_full_and_then_ends(start, stack, credential, monkeypatch):
