@@ -7,6 +7,9 @@ _FUNCTIONS = ast.FunctionDef | ast.AsyncFunctionDef
 _SUSPENSIONS = ast.Await | ast.Yield | ast.YieldFrom | ast.AsyncWith | ast.AsyncFor
 _INTROSPECTION = {"__dict__", "__slots__"}
 _CONTAINER = re.compile(r"\b(dict|list|set|deque|defaultdict|OrderedDict|Counter)\b")
+# These read a generator to its end, or mypyc compiles them into a loop that stops early.
+_WHOLE_READERS = {"all", "any", "next", "sum", "min", "max", "sorted", "list", "tuple", "set", "frozenset", "dict"}
+_WHOLE_READERS |= {"join", "extend", "update", "fromkeys", "Counter", "nsmallest", "nlargest"}
 _IGNORED_METHODS = {"__set__", "__delete__", "__set_name__", "__getattribute__"}
 
 
@@ -15,6 +18,7 @@ def find_violations(source):
     module = ast.parse(source)
     found = [*_check_introspection(module), *_check_nested_functions(module), *_check_classes(module)]
     found += [*_check_special_methods(module), *_check_handlers(module), *_check_suspensions(module)]
+    found += _check_generators(module)
     return sorted((node.lineno, message) for node, message in found)
 
 
@@ -37,6 +41,14 @@ def _check_nested_functions(module):
         for node in ast.walk(function):
             if node is not function and isinstance(node, _FUNCTIONS) and node.name not in returned:
                 yield node, "A nested function forms a reference cycle. Use a method, a partial or a lambda."
+
+
+def _check_generators(module):
+    calls = [node for node in ast.walk(module) if isinstance(node, ast.Call) and node.args]
+    read = {call.args[0] for call in calls if ast.unparse(call.func).rpartition(".")[2] in _WHOLE_READERS}
+    for node in ast.walk(module):
+        if isinstance(node, ast.GeneratorExp) and node not in read:
+            yield node, "This generator becomes a list, even if its reader stops early. Use a loop or a list."
 
 
 def _check_special_methods(module):

@@ -10,6 +10,7 @@ CONSTRUCTS = {
     "slots": ("def f(a):\n    return a.__slots__", "neither a dictionary"),
     "file": ("FOLDER = Path(__file__)", "wrong path"),
     "nested function": ("def f():\n    def g(): ...\n    g()", "reference cycle"),
+    "generator": ("def f(a):\n    return islice((b.c for b in a), 3)", "becomes a list"),
     "descriptor": ("class A:\n    def __set__(self, owner, value): ...", "never calls"),
     "Struct": ("class A(msgspec.Struct):\n    a: int", "Struct"),
     "dataclass with a base": ("@dataclass\nclass A(Generic[T]):\n    a: T", "base class"),
