@@ -54,8 +54,7 @@ def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
 def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> Reply[DeploymentContents]:
     """Return a deployment, or the latest files of those that hold a version. Raises `Refused`."""
     cluster.check_release()
-    reply = cluster.run(key, ReadDeployment(of_version))
-    return reply.convert(partial(msgspec.msgpack.decode, type=DeploymentContents))
+    return cluster.find(key, ReadDeployment(of_version), partial(msgspec.msgpack.decode, type=DeploymentContents))
 
 
 async def read_file(cluster: Cluster, file: DeployedFile) -> bytes:

@@ -11,6 +11,7 @@ import asyncio
 import random
 import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -54,6 +55,10 @@ _Result = TypeVar("_Result")
 
 _decode_heads = msgspec.msgpack.Decoder(dict[str, QueueHead]).decode
 _decode_tasks = msgspec.msgpack.Decoder(list[LockedTask]).decode
+
+
+def _ignore(_result: object) -> None:
+    pass
 
 
 @dataclass(slots=True, eq=False)
@@ -138,7 +143,7 @@ class Poll:
         return chosen
 
     async def _read_heads(self, partition: int, wanted: ReadQueues) -> dict[str, QueueHead]:
-        return _decode_heads(await self._run_on(partition, wanted))
+        return await self._run_on(partition, wanted, _decode_heads, _ignore)
 
     async def _list_sources(self, heads: _Heads, errors: list[BaseException]) -> list[_Source]:
         sources = []
@@ -202,18 +207,24 @@ class Poll:
         return [task for _, task in sorted(ranked, key=itemgetter(0))], errors
 
     async def _ask(self, fetch: Fetch, partition: int, limit: int) -> list[LockedTask]:
-        return _decode_tasks(await self._run_on(partition, replace(fetch, limit=limit)))
+        return await self._run_on(partition, replace(fetch, limit=limit), _decode_tasks, self._release_all)
 
-    async def _run_on(self, partition: int, command: Fetch | ReadQueues) -> bytes:
-        def release(late: bytes) -> None:
-            if isinstance(command, Fetch):
-                for task in _decode_tasks(late):
-                    self._release(task)
+    def _release_all(self, tasks: list[LockedTask]) -> None:
+        for task in tasks:
+            self._release(task)
 
+    async def _run_on(
+        self,
+        partition: int,
+        command: Fetch | ReadQueues,
+        decode: Callable[[bytes], _Result],
+        release: Callable[[_Result], None],
+    ) -> _Result:
+        """`release` gets a result that arrives too late."""
         leader = self._node.find_any_leader(partition)
         if leader is None:
             raise Unavailable(f"Partition {partition} has no leader. Try again soon.")
-        call = partial(self._cluster.run, partition << PARTITION_SHIFT, command)
+        call = partial(self._cluster.find, partition << PARTITION_SHIFT, command, decode)
         is_own = leader == self._node.layout.cluster_node_id
         return await self._node.ready_jobs.patience.ask(leader, call, release, is_own=is_own)
 

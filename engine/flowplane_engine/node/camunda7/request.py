@@ -16,8 +16,9 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.camunda7.files import is_file, store_files
 from flowplane_engine.node.camunda7.lenient_values import convert_member
 from flowplane_engine.node.gateway.arguments import read_variables
-from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call, evaluate_camunda7, run_camunda7, start_camunda7
-from flowplane_engine.node.gateway.camunda7.commands import Command, Evaluate, SendToAll, Start
+from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
+from flowplane_engine.node.gateway.camunda7 import dispatch
+from flowplane_engine.node.gateway.camunda7.commands import Command
 from flowplane_engine.node.rest.members import decode_members, list_members
 from flowplane_engine.node.rest.request import drop_result, read_view_response
 from flowplane_engine.node.server.http import HttpResponse
@@ -103,12 +104,12 @@ class Cluster(History):
 
     def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> Reply[bytes]:
         """Run a command on the partition of a key. A start goes to any partition."""
-        carrier = run_camunda7
-        if isinstance(command, Start) or (isinstance(command, SendToAll) and not command.receivers):
-            carrier = start_camunda7
-        elif isinstance(command, Evaluate):
-            carrier = evaluate_camunda7
-        return self.commands.run(carrier, Camunda7Call(key, command, variables)).convert(_read_content)
+        return dispatch.send(self.commands, Camunda7Call(key, command, variables)).convert(_read_content)
+
+    def find(self, key: int, command: Command, decode: Callable[[bytes], _Result]) -> Reply[_Result]:
+        """Run a command that gives a `FoundValue`. `decode` reads the result of another node."""
+        reply = dispatch.send(self.commands, Camunda7Call(key, command, NO_VARIABLES))
+        return reply.convert(lambda found: found.read_value(decode))
 
 
 @dataclass(slots=True)

@@ -60,7 +60,7 @@ async def _get_diagram(request: Camunda7Request, process: FoundProcess) -> HttpR
 
 def _find(request: Camunda7Request, command: FindProcess) -> Reply[FoundProcess]:
     request.cluster.check_release()
-    return request.cluster.run(0, command).convert(partial(msgspec.msgpack.decode, type=FoundProcess))
+    return request.cluster.find(0, command, partial(msgspec.msgpack.decode, type=FoundProcess))
 
 
 def _add_routes(

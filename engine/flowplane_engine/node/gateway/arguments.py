@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -11,9 +11,6 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
-
-if TYPE_CHECKING:
-    pass
 
 # The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
 DEFAULT_TENANT = "<default>"

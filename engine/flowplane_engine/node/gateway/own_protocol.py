@@ -5,7 +5,8 @@ Nodes of neighbouring releases exchange them, so a new field has a default.
 
 from __future__ import annotations
 
-from typing import Any, Self
+from collections.abc import Callable
+from typing import Any, Self, TypeVar, cast
 
 import msgspec
 
@@ -21,6 +22,8 @@ from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.search import Search
 from flowplane_engine.protocol.migrations import CheckedInstance
 from flowplane_engine.protocol.variable_changes import ChangePreview, VariableChange
+
+_Value = TypeVar("_Value")
 
 
 class OwnMessage(msgspec.Struct):
@@ -57,6 +60,29 @@ class Found(OwnMessage):
     """What a lookup has found, ready for the client. It is empty for a task or process without a form."""
 
     content: bytes
+
+    def read_value(self, decode: Callable[[bytes], _Value]) -> _Value:
+        """Return the result of a command that gives a `FoundValue`. `decode` reads one that another node has sent."""
+        return decode(self.content)
+
+
+class FoundValue(Found):
+    """A result for the node itself, which is encoded only if another node has asked. Read it with `read_value`."""
+
+    value: Any
+
+    @classmethod
+    def of(cls, value: object) -> Self:
+        """Hold a value that no later command changes."""
+        return cls(b"", value)
+
+    def read_value(self, decode: Callable[[bytes], _Value]) -> _Value:
+        """See `Found`."""
+        return cast("_Value", self.value)
+
+    def SerializeToString(self) -> bytes:  # noqa: N802
+        """Return a `Found` with the value as MessagePack."""
+        return Found(msgspec.msgpack.encode(self.value)).SerializeToString()
 
 
 class PreviewedDeployment(OwnMessage):
@@ -455,11 +481,3 @@ class PartitionPurge(OwnMessage):
     partition: int
     messages: list[int]
     pads: bool
-
-
-class ImportCall(OwnMessage):
-    """An encoded command of `node.gateway.imports.commands`."""
-
-    partition: int
-    import_id: str
-    command: bytes

@@ -19,11 +19,10 @@ from flowplane_engine.core.records.import_rows import ImportPhase, ImportStatus,
 from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.request import History
 from flowplane_engine.node.gateway.calls.deletions import delete_resource
-from flowplane_engine.node.gateway.calls.imports import decide_import, run_import
+from flowplane_engine.node.gateway.calls.imports import ImportCall
 from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDeletion
-from flowplane_engine.node.gateway.imports import commands
+from flowplane_engine.node.gateway.imports import commands, dispatch
 from flowplane_engine.node.gateway.imports.dispatch import WORK_SECONDS
-from flowplane_engine.node.gateway.own_protocol import ImportCall
 from flowplane_engine.node.routes import import_documents, import_files
 from flowplane_engine.node.routes.migration_checks import READER
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
@@ -175,7 +174,7 @@ class ImportSteps:
         trial = import_documents.read_files(files), earlier, trees, limits, replica.partition.read_ms()
         return await asyncio.get_running_loop().run_in_executor(READER, import_documents.try_trees, *trial)
 
-    async def _settle_after(self, decision: commands.Decision) -> schemas.ImportProgress:
+    async def _settle_after(self, decision: commands.Command) -> schemas.ImportProgress:
         await self._run(decision)
         partitions = _list_partitions(await self._require_status())
         await asyncio.gather(*(self._run(commands.Settle(), Any, it) for it in partitions))
@@ -205,11 +204,8 @@ class ImportSteps:
         return [outcome for part in parts for outcome in part]
 
     async def _run(self, command: commands.Command, result_type: Any = Any, partition: int = FIRST_PARTITION) -> Any:
-        carrier = decide_import if isinstance(command, commands.Decision) else run_import
         try:
-            found = await self._commands.run(
-                carrier, ImportCall(partition, self._import_id, msgspec.json.encode(command))
-            )
+            found = await dispatch.send(self._commands, ImportCall(partition, self._import_id, command))
         except Refused as error:
             # Flowplane would replace the sentence of a 503, which says what is full.
             if error.rpc_status is RpcStatus.RESOURCE_EXHAUSTED:

@@ -12,7 +12,8 @@ import msgspec
 import pytest
 from flowplane_engine import node
 from flowplane_engine.node.camunda7 import service as camunda7
-from flowplane_engine.node.gateway.camunda7.dispatch import SERVED
+from flowplane_engine.node.gateway.camunda7 import dispatch
+from flowplane_engine.node.gateway.carried import CARRIED
 from flowplane_engine.node.gateway.command_table import load_commands
 from flowplane_engine.node.rest import route_table as rest
 from flowplane_engine.protocol.routes.declaration import Process
@@ -26,7 +27,8 @@ ONE_STEP = {"call", "call_for_no_content", "run", "submit", "hold", "wait_for_di
 def list_handlers():
     """Return the handlers of all commands, and of the routes that a node serves to the clients of both REST APIs."""
     handlers = {name: command.handler for name, command in COMMANDS.items()}
-    handlers |= {f"Camunda 7 {kind.__name__}": served.handler for kind, served in SERVED.items()}
+    of_camunda7 = {kind: it for kind, it in CARRIED.items() if issubclass(kind, dispatch.Command)}
+    handlers |= {f"Camunda 7 {kind.__name__}": it.handler for kind, it in of_camunda7.items()}
     for route in (*rest.load_table().routes, *camunda7.load_table().routes):
         if route.process is Process.NODE:
             handler = route.handler

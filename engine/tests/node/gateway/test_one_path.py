@@ -5,8 +5,10 @@ import asyncio
 import msgspec
 import pytest
 from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
-from flowplane_engine.node.gateway.camunda7.commands import Lock
+from flowplane_engine.node.gateway.calls.imports import ImportCall
+from flowplane_engine.node.gateway.camunda7.commands import Lock, LockedTask
 from flowplane_engine.node.gateway.command_table import load_commands
+from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.rest.client import Rest, result_of
@@ -120,6 +122,26 @@ def test_an_idempotency_key_does_not_reach_the_next_call_on_its_connection(harne
 
 def test_the_commands_keep_their_names_between_nodes():
     assert set(EARLIER_NAMES.split()) <= load_commands().keys()
+
+
+def test_an_imports_command_travels_as_json_within_its_call():
+    command = b'{"type":"ChangeTrees","action":"leave","ids":["a"]}'
+    content = msgspec.msgpack.encode({"partition": 2, "import_id": "first", "command": command})
+
+    call = ImportCall.FromString(content)
+
+    assert call.command.ids == ["a"]
+    assert call.SerializeToString() == content
+
+
+def test_a_value_is_encoded_only_for_another_node():
+    tasks = [LockedTask(7, 9, b"{}")]
+    found = FoundValue.of(tasks)
+    decode = msgspec.msgpack.Decoder(list[LockedTask]).decode
+
+    assert found.read_value(decode) is tasks
+    assert found.SerializeToString() == msgspec.msgpack.encode({"content": msgspec.msgpack.encode([[7, 9, b"{}"]])})
+    assert Found.FromString(found.SerializeToString()).read_value(decode) == tasks
 
 
 def test_a_camunda7_command_travels_as_bytes_within_its_call():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import cache, partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 import msgspec
 
@@ -17,6 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
     from flowplane_engine.node.partitions.partition import Partition
+
+
+# The result of a command whose success is all that its client learns.
+NO_CONTENT: Final = Found(b"")
 
 
 class Camunda7Call(OwnMessage):

@@ -16,7 +16,7 @@ from flowplane_engine.languages.bpmn.graph import ResourceKind
 
 
 class Command(msgspec.Struct, tag=True, omit_defaults=True):
-    """Its class name is its tag between nodes. `node.gateway.camunda7.declaration` gives it a handler."""
+    """Its class name is its tag between nodes. `node.gateway.carried` gives it a handler."""
 
 
 class Fetch(Command):

@@ -11,6 +11,7 @@ from flowplane_engine.core.commands.deployment_records import find_deployment, h
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.values import select
 from flowplane_engine.languages.variable_json import NO_VARIABLES
+from flowplane_engine.node.gateway.calls.camunda7 import run_camunda7
 from flowplane_engine.node.gateway.camunda7.commands import (
     DeploymentContents,
     FindProcess,
@@ -20,9 +21,9 @@ from flowplane_engine.node.gateway.camunda7.commands import (
     ReadStartVariables,
     ReadTenant,
 )
-from flowplane_engine.node.gateway.camunda7.declaration import serves
 from flowplane_engine.node.gateway.camunda7.forms import read_form
-from flowplane_engine.node.gateway.own_protocol import Found
+from flowplane_engine.node.gateway.carried import carried
+from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
@@ -30,14 +31,14 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
 
-@serves(ReadTenant)
+@carried(ReadTenant, by=run_camunda7)
 def read_tenant(partition: Partition, _call: Camunda7Call, _command: ReadTenant) -> Found:
     """Return the cluster's tenant id."""
     state = partition.engine.state
     return Found(state.controls.tenant_id.encode())
 
 
-@serves(ReadDeployment)
+@carried(ReadDeployment, by=run_camunda7)
 def read_deployment(partition: Partition, call: Camunda7Call, command: ReadDeployment) -> Found:
     """Return `DeploymentContents`."""
     state = partition.engine.state
@@ -54,10 +55,10 @@ def read_deployment(partition: Partition, call: Camunda7Call, command: ReadDeplo
             versions = tuple(it for it in file.versions if it in state.catalogue.deployed)
             files[f"{key}-{number}"] = replace(file, versions=versions)
     exclusive = {it: state.catalogue.deployed[it][0][0] for it in list_exclusive(state, record)}
-    return Found(msgspec.msgpack.encode(DeploymentContents(files, exclusive)))
+    return FoundValue.of(DeploymentContents(files, exclusive))
 
 
-@serves(ReadModelFile)
+@carried(ReadModelFile, by=run_camunda7)
 def read_model_file(partition: Partition, call: Camunda7Call, _command: ReadModelFile) -> Found:
     """Return the file of a process, a DMN file or a form."""
     state = partition.engine.state
@@ -68,16 +69,16 @@ def read_model_file(partition: Partition, call: Camunda7Call, _command: ReadMode
     return Found(state.processes.read_row(call.key).xml)
 
 
-@serves(FindProcess)
+@carried(FindProcess, by=run_camunda7)
 def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess) -> Found:
     """Return a `FoundProcess`."""
     process = partition.engine.find_process(command.process_id, command.process_key)
     start_id = process.root.start.id if process.root.start else ""
     found = FoundProcess(process.key, process.id, process.resource_name, process.xml, start_id)
-    return Found(msgspec.msgpack.encode(found))
+    return FoundValue.of(found)
 
 
-@serves(ReadStartVariables)
+@carried(ReadStartVariables, by=run_camunda7)
 def read_start_variables(partition: Partition, _call: Camunda7Call, command: ReadStartVariables) -> Found:
     """Return the fields of a generated start form as variables."""
     start = partition.engine.find_process("", command.process_key).root.start

@@ -12,6 +12,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution, name_task
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select
+from flowplane_engine.node.gateway.calls.camunda7 import NO_CONTENT, run_camunda7
 from flowplane_engine.node.gateway.camunda7.commands import (
     Fetch,
     Lock,
@@ -21,9 +22,9 @@ from flowplane_engine.node.gateway.camunda7.commands import (
     ReadQueues,
     Report,
 )
-from flowplane_engine.node.gateway.camunda7.declaration import NO_CONTENT, serves
 from flowplane_engine.node.gateway.camunda7.instances import read_business_key
-from flowplane_engine.node.gateway.own_protocol import Found
+from flowplane_engine.node.gateway.carried import carried
+from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
 from flowplane_engine.node.partitions.waiters import JobRequest
 from flowplane_engine.protocol.camunda7.names import write_moment
 from flowplane_engine.protocol.camunda7.variables import write_variables
@@ -45,17 +46,17 @@ def make_request(fetch: Fetch, wait_ms: int = 0) -> JobRequest[LockedTask]:
     return request
 
 
-@serves(Fetch)
+@carried(Fetch, by=run_camunda7)
 async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> Found:
     """Lock the tasks that are ready now."""
-    return Found(msgspec.msgpack.encode(await partition.jobs.poll(make_request(command))))
+    return FoundValue.of(await partition.jobs.poll(make_request(command)))
 
 
-@serves(ReadQueues)
+@carried(ReadQueues, by=run_camunda7)
 def read_queues(partition: Partition, _call: Camunda7Call, command: ReadQueues) -> Found:
     """Describe the ready tasks to a node of another cell, which has no replica of this partition."""
     state = partition.engine.state
-    return Found(msgspec.msgpack.encode(list_heads(state, command, partition.read_ms())))
+    return FoundValue.of(list_heads(state, command, partition.read_ms()))
 
 
 def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHead]:
@@ -73,7 +74,7 @@ def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHea
     return heads
 
 
-@serves(Lock)
+@carried(Lock, by=run_camunda7)
 async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> Found:
     """Lock a task, or renew the lock that its worker has."""
     async with partition.reading() as state:
@@ -89,14 +90,14 @@ async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> 
     return NO_CONTENT
 
 
-@serves(Report)
+@carried(Report, by=run_camunda7)
 def report(partition: Partition, call: Camunda7Call, command: Report) -> Found:
     """Complete, fail or otherwise change a task."""
     partition.begin(partition.engine.work_on_external_task, call.key, command.work, is_finishing=True)
     return NO_CONTENT
 
 
-@serves(ReadErrorDetails)
+@carried(ReadErrorDetails, by=run_camunda7)
 def read_error_details(partition: Partition, call: Camunda7Call, _command: ReadErrorDetails) -> Found:
     """Return the details as plain text."""
     state = partition.engine.state

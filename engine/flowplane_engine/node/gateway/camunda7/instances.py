@@ -13,6 +13,7 @@ from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
 from flowplane_engine.languages.variable_json import NO_VARIABLES
+from flowplane_engine.node.gateway.calls.camunda7 import NO_CONTENT, evaluate_camunda7, run_camunda7, start_camunda7
 from flowplane_engine.node.gateway.calls.pending_changes import reply_after_listeners, wait_for_listeners
 from flowplane_engine.node.gateway.camunda7.commands import (
     CancelWithoutListeners,
@@ -23,8 +24,8 @@ from flowplane_engine.node.gateway.camunda7.commands import (
     Start,
     WriteVariables,
 )
-from flowplane_engine.node.gateway.camunda7.declaration import NO_CONTENT, serves
 from flowplane_engine.node.gateway.camunda7.forms import read_form, submit_form
+from flowplane_engine.node.gateway.carried import carried
 from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.node.gateway.work_kinds import classify_start
 from flowplane_engine.node.server.trace_context import TRACEPARENT
@@ -87,7 +88,7 @@ def _classify_start(call: Camunda7Call) -> Hashable:
     return classify_start(call.command.process_id, call.command.process_key, call.variables)
 
 
-@serves(Start, _classify_start)
+@carried(Start, by=start_camunda7, kind=_classify_start)
 def start(partition: Partition, call: Camunda7Call, command: Start) -> Found:
     """Start an instance, and describe it as it is when it first waits."""
     engine = partition.engine
@@ -125,7 +126,7 @@ def start(partition: Partition, call: Camunda7Call, command: Start) -> Found:
     return Found(partition.begin(start_and_describe, given))
 
 
-@serves(Deliver)
+@carried(Deliver, by=run_camunda7)
 def deliver(partition: Partition, call: Camunda7Call, command: Deliver) -> Reply[Found]:
     """Give a message to a subscription, and describe the execution that has received it."""
     engine = partition.engine
@@ -152,7 +153,7 @@ def _require_execution(execution: bytes | None) -> Found:
     return Found(execution)
 
 
-@serves(ReadVariables)
+@carried(ReadVariables, by=run_camunda7)
 def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> Found:
     """Return variables by their names."""
     scope = _find_scope(partition.engine.state, call.key, of_task=command.of_task)
@@ -175,7 +176,7 @@ def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariab
     return Found(msgspec.json.encode(write_variables(selected, types, deserializes=command.deserializes)))
 
 
-@serves(WriteVariables)
+@carried(WriteVariables, by=run_camunda7)
 def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariables) -> Found | Reply[Found]:
     """Write variables."""
     engine = partition.engine
@@ -190,7 +191,7 @@ def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariab
     return reply_after_listeners(partition, change, NO_CONTENT)
 
 
-@serves(CompleteTask)
+@carried(CompleteTask, by=run_camunda7)
 def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTask) -> Found | Reply[Found]:
     """Complete a user task, and return its instance's variables if the command asks for them."""
     engine = partition.engine
@@ -221,7 +222,7 @@ def _describe_variables(state: State, instance: ElementInstance) -> Found:
     return Found(msgspec.json.encode(write_variables(instance.variables, instance.types)))
 
 
-@serves(CancelWithoutListeners)
+@carried(CancelWithoutListeners, by=run_camunda7)
 def cancel_without_listeners(partition: Partition, call: Camunda7Call, _command: object) -> Found:
     """Cancel an instance."""
     partition.begin(partition.engine.cancel_instance, call.key, True, is_finishing=True)
@@ -232,7 +233,7 @@ def _classify_evaluation(call: Camunda7Call) -> Hashable:
     return hash((call.command.decision_id, call.command.decision_key))
 
 
-@serves(Evaluate, _classify_evaluation)
+@carried(Evaluate, by=evaluate_camunda7, kind=_classify_evaluation)
 def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) -> Reply[Found]:
     """Return a decision's result, as a list with the outputs of each matching rule."""
     evaluated = partition.submit(

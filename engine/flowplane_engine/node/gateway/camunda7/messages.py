@@ -8,19 +8,21 @@ import msgspec
 
 from flowplane_engine.core.commands.messages_to_all import check_receiver, list_receivers
 from flowplane_engine.core.records.requests import DeliverToInstance
+from flowplane_engine.node.gateway.calls.camunda7 import run_camunda7, start_camunda7
 from flowplane_engine.node.gateway.camunda7.commands import CheckReceivers, ReadRunning, SendToAll
-from flowplane_engine.node.gateway.camunda7.declaration import serves
 from flowplane_engine.node.gateway.camunda7.instances import describe_execution, describe_instance
+from flowplane_engine.node.gateway.carried import carried
 from flowplane_engine.node.gateway.own_protocol import Found
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
+    from flowplane_engine.node.gateway.declaration import Command as GatewayCommand
     from flowplane_engine.node.partitions.partition import Partition
     from flowplane_engine.protocol.types import Json
 
 
-@serves(CheckReceivers)
+@carried(CheckReceivers, by=run_camunda7)
 def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckReceivers) -> Found:
     """Return each waiting execution after its instance's key, or refuse if one could not take the message."""
     executions = []
@@ -32,7 +34,12 @@ def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckRec
     return Found(msgspec.json.encode(executions))
 
 
-@serves(SendToAll)
+def _choose_carrier(command: SendToAll) -> GatewayCommand[Camunda7Call, Found]:
+    """A message without receivers only starts instances, which any partition can do."""
+    return run_camunda7 if command.receivers else start_camunda7
+
+
+@carried(SendToAll, by=_choose_carrier)
 def send(partition: Partition, _call: Camunda7Call, command: SendToAll) -> Found:
     """Return the started instances."""
     engine = partition.engine
@@ -45,7 +52,7 @@ def send(partition: Partition, _call: Camunda7Call, command: SendToAll) -> Found
     return Found(partition.begin(deliver_message, command.message.variables, is_finishing=True))
 
 
-@serves(ReadRunning)
+@carried(ReadRunning, by=run_camunda7)
 def read_running(partition: Partition, _call: Camunda7Call, command: ReadRunning) -> Found:
     """Return an object for each instance that still runs, with its variables if the command asks for them."""
     running: dict[int, Json] = {}

@@ -1,4 +1,4 @@
-"""The commands in an `ImportCall`, and their results. They travel as JSON, in which variables keep their text."""
+"""The commands in an `ImportCall`, and their results."""
 
 from __future__ import annotations
 
@@ -13,10 +13,6 @@ from flowplane_engine.core.records.import_rows import ImportStatus, TreeEntry, T
 
 class Command(msgspec.Struct, tag=True):
     """Its class's name travels with it, so that name never changes."""
-
-
-class Decision(Command):
-    """A command of which all partitions must learn."""
 
 
 class ReadStatus(Command):
@@ -48,14 +44,14 @@ class ListTrees(Command):
 Entries: TypeAlias = list[tuple[str, TreeEntry]]
 
 
-class Open(Decision):
+class Open(Command):
     """Begins an import."""
 
     source: bytes
     partitions: int
 
 
-class Deploy(Decision):
+class Deploy(Command):
     """Imports a deployment, and returns a list of `FileOutcome`."""
 
     deployment: SourceDeployment
@@ -79,19 +75,19 @@ class Settle(Command):
     """Releases or discards staged trees for a few seconds."""
 
 
-class Commit(Decision):
+class Commit(Command):
     """Decides for the cluster."""
 
     timers: list[StartTimer]
 
 
-class Abort(Decision):
+class Abort(Command):
     """Decides for the source."""
 
 
-class Finish(Decision):
+class Finish(Command):
     """Ends the time for withdrawals."""
 
 
-class Close(Decision):
+class Close(Command):
     """Forgets the import."""
