@@ -21,12 +21,14 @@ class BillingAccountShape(ResponseSchema):
     """What invoices say about the organization. A detail that nobody has entered is empty."""
 
     legal_name = serializers.CharField(source="row.legal_name", help_text="If empty, the organization's name is used.")
-    street = serializers.CharField(source="row.street")
-    postcode = serializers.CharField(source="row.postcode")
-    city = serializers.CharField(source="row.city")
+    street = serializers.CharField(source="row.street", help_text="The address's street and house number.")
+    postcode = serializers.CharField(source="row.postcode", help_text="The address's postal code.")
+    city = serializers.CharField(source="row.city", help_text="The address's town or city.")
     country = serializers.CharField(source="row.country", help_text="An ISO 3166 code.")
-    vat_id = serializers.CharField(source="row.vat_id")
-    email = serializers.CharField(source="row.email")
+    vat_id = serializers.CharField(
+        source="row.vat_id", help_text="The VAT identification number. Empty if there is none."
+    )
+    email = serializers.CharField(source="row.email", help_text="The billing address that gets the invoices.")
     cc_emails = serializers.ListField(
         source="row.cc_emails", child=serializers.CharField(), help_text="Further addresses that get the invoices."
     )
@@ -37,7 +39,9 @@ class BillingAccountShape(ResponseSchema):
     tax_category = serializers.CharField(
         source="tax.category", help_text="EN 16931's code: S (standard rate), AE (reverse charge) or O (no tax)."
     )
-    tax_percent = serializers.DecimalField(source="tax.percent", max_digits=5, decimal_places=2)
+    tax_percent = serializers.DecimalField(
+        source="tax.percent", max_digits=5, decimal_places=2, help_text="The rate of VAT in percent, such as `19.00`."
+    )
     needs_address = serializers.BooleanField(help_text="Invoices stay drafts until street, city and country are set.")
     vat_id_status = serializers.CharField(
         help_text="The last check's result: `unconfirmed`, `confirmed` or `invalid`. Empty without reverse charge."
@@ -49,9 +53,18 @@ class BillingAccountBody(StrictSerializer):
 
     def get_fields(self) -> dict[str, Any]:
         """Return a field for each detail. The service validates them."""
-        texts = {name: serializers.CharField(required=False, allow_blank=True, max_length=1000) for name in DETAILS}
+        shown = BillingAccountShape().fields
+        texts = {
+            name: serializers.CharField(
+                required=False, allow_blank=True, max_length=1000, help_text=shown[name].help_text
+            )
+            for name in DETAILS
+        }
         cc_emails = serializers.ListField(
-            child=serializers.CharField(max_length=254), required=False, max_length=MAX_CC_EMAILS
+            child=serializers.CharField(max_length=254),
+            required=False,
+            max_length=MAX_CC_EMAILS,
+            help_text=shown["cc_emails"].help_text,
         )
         return {**texts, "cc_emails": cc_emails}
 

@@ -25,9 +25,21 @@ from tenants.db_time import database_now
 class BudgetThresholdBody(StrictSerializer):
     """What is to happen at a percentage of the budget."""
 
-    percent = serializers.IntegerField(min_value=1, max_value=budgets.MAX_PERCENT)
-    basis = ChoiceParameter(BudgetBasis, default=BudgetBasis.SPENT.value)
-    action = ChoiceParameter(BudgetAction, default=BudgetAction.TELL.value)
+    percent = serializers.IntegerField(
+        min_value=1,
+        max_value=budgets.MAX_PERCENT,
+        help_text="The share of the budget's `amount` at which the threshold fires.",
+    )
+    basis = ChoiceParameter(
+        BudgetBasis,
+        default=BudgetBasis.SPENT.value,
+        help_text="Whether the amount spent or the month's forecast is compared with the budget.",
+    )
+    action = ChoiceParameter(
+        BudgetAction,
+        default=BudgetAction.TELL.value,
+        help_text="What happens when the threshold fires. Every action also sends a mail.",
+    )
 
 
 class BudgetBody(StrictSerializer):
@@ -35,9 +47,18 @@ class BudgetBody(StrictSerializer):
 
     amount = serializers.IntegerField(min_value=1, help_text="For a month, in minor units, without tax.")
     currency = serializers.CharField(required=False, help_text="It must be the organization's, which is the default.")
-    thresholds = serializers.ListField(child=BudgetThresholdBody(), default=list, max_length=budgets.MAX_THRESHOLDS)
-    night_starts = serializers.CharField(default="20:00", max_length=20)
-    night_ends = serializers.CharField(default="07:00", max_length=20)
+    thresholds = serializers.ListField(
+        child=BudgetThresholdBody(),
+        default=list,
+        max_length=budgets.MAX_THRESHOLDS,
+        help_text="What happens as the costs approach the amount. Each fires once a month.",
+    )
+    night_starts = serializers.CharField(
+        default="20:00", max_length=20, help_text="When `suspend_at_night` suspends clusters, as HH:MM in `time_zone`."
+    )
+    night_ends = serializers.CharField(
+        default="07:00", max_length=20, help_text="When `suspend_at_night` resumes clusters, as HH:MM in `time_zone`."
+    )
     time_zone = serializers.CharField(default="UTC", max_length=64, help_text="An IANA name, such as Europe/Berlin.")
 
 
@@ -50,28 +71,54 @@ class BudgetArmingBody(StrictSerializer):
 class BudgetThresholdShape(ResponseSchema):
     """What happens when the amount spent or forecast reaches a percentage of the budget."""
 
-    percent = serializers.IntegerField(source="rule.percent")
-    basis = one_of(BudgetBasis)(source="rule.basis")
-    action = one_of(BudgetAction)(source="rule.action")
+    percent = serializers.IntegerField(
+        source="rule.percent", help_text="The share of the budget's `amount` at which the threshold fires."
+    )
+    basis = one_of(BudgetBasis)(
+        source="rule.basis", help_text="Whether the amount spent or the month's forecast is compared with the budget."
+    )
+    action = one_of(BudgetAction)(
+        source="rule.action", help_text="What happens when the threshold fires. Every action also sends a mail."
+    )
     fired_at = serializers.DateTimeField(allow_null=True, help_text="When it fired this month.")
 
 
 class BudgetShape(ResponseSchema):
     """A budget, and how this month stands. Amounts are in minor units, without tax."""
 
-    amount = serializers.IntegerField(source="rules.amount")
-    currency = serializers.CharField(source="rules.currency")
-    night_starts = serializers.TimeField(source="rules.night_starts", format="%H:%M")
-    night_ends = serializers.TimeField(source="rules.night_ends", format="%H:%M")
-    time_zone = serializers.CharField(source="rules.time_zone")
+    amount = serializers.IntegerField(
+        source="rules.amount", help_text="What the organization intends to spend in a month."
+    )
+    currency = serializers.CharField(
+        source="rules.currency", help_text="The ISO 4217 code of the currency of `amount`."
+    )
+    night_starts = serializers.TimeField(
+        source="rules.night_starts",
+        format="%H:%M",
+        help_text="When `suspend_at_night` suspends clusters, as HH:MM in `time_zone`.",
+    )
+    night_ends = serializers.TimeField(
+        source="rules.night_ends",
+        format="%H:%M",
+        help_text="When `suspend_at_night` resumes clusters, as HH:MM in `time_zone`.",
+    )
+    time_zone = serializers.CharField(
+        source="rules.time_zone", help_text="The IANA name of the zone in which the night's hours count."
+    )
     is_armed = serializers.BooleanField(help_text="Whether thresholds may suspend development clusters.")
     has_question = serializers.BooleanField(help_text="Whether a threshold asks which clusters to suspend.")
-    thresholds = BudgetThresholdShape(many=True)
+    thresholds = BudgetThresholdShape(
+        many=True, help_text="What happens as the costs approach the amount. Each fires once a month."
+    )
     billed_currency = serializers.CharField(help_text="That of the figures below. If it differs, no threshold fires.")
-    spent = serializers.IntegerField()
-    forecast = serializers.IntegerField(source="forecast.net")
-    forecast_low = serializers.IntegerField(source="forecast.low")
-    forecast_high = serializers.IntegerField(source="forecast.high")
+    spent = serializers.IntegerField(help_text="What this month has cost so far.")
+    forecast = serializers.IntegerField(source="forecast.net", help_text="What the whole month is expected to cost.")
+    forecast_low = serializers.IntegerField(
+        source="forecast.low", help_text="The lower end of the range in which about nine of ten months end."
+    )
+    forecast_high = serializers.IntegerField(
+        source="forecast.high", help_text="The upper end of the range in which about nine of ten months end."
+    )
 
 
 class BudgetView(StrictView):

@@ -22,13 +22,17 @@ from tenants.api.strict import StrictView, accepts
 class PaymentShape(ResponseSchema):
     """An amount that settles an invoice, or a failed attempt to."""
 
-    id = serializers.UUIDField()
-    created_at = serializers.DateTimeField()
-    invoice_id = serializers.UUIDField()
-    invoice_number = serializers.CharField(source="invoice.number")
+    id = serializers.UUIDField(help_text="Identifies the payment, as in `reverses`.")
+    created_at = serializers.DateTimeField(help_text="When Flowplane recorded the payment or the attempt.")
+    invoice_id = serializers.UUIDField(help_text="The invoice for which it pays.")
+    invoice_number = serializers.CharField(
+        source="invoice.number", help_text="The number that is printed on that invoice."
+    )
     method = serializers.CharField(help_text="`allocation`, `card`, `bank_transfer` or `write_off`.")
     outcome = serializers.CharField(help_text="`pending`, `succeeded` or `failed`. Only `succeeded` counts.")
-    currency = serializers.CharField(source="invoice.currency")
+    currency = serializers.CharField(
+        source="invoice.currency", help_text="The ISO 4217 code of the invoice's currency."
+    )
     amount = serializers.IntegerField(help_text="In the currency's minor unit. Negative for what has gone back.")
     reference = serializers.CharField(
         allow_blank=True, help_text="The cost centre, the card, the bank's reference, or the reason for a write-off."
@@ -61,9 +65,9 @@ class PaymentsView(StrictView):
 class OpenInvoiceShape(ResponseSchema):
     """An invoice that is not paid in full."""
 
-    id = serializers.UUIDField(source="row.pk")
-    number = serializers.CharField(source="row.number")
-    currency = serializers.CharField(source="row.currency")
+    id = serializers.UUIDField(source="row.pk", help_text="Identifies the invoice in the routes for invoices.")
+    number = serializers.CharField(source="row.number", help_text="The number that is printed on the invoice.")
+    currency = serializers.CharField(source="row.currency", help_text="The ISO 4217 code of the currency of `balance`.")
     balance = serializers.IntegerField(source="row.balance", help_text="What is left to pay, in minor units.")
     next_attempt_at = serializers.DateTimeField(allow_null=True, help_text="When the card is charged next.")
     stop_reason = serializers.CharField(
@@ -86,9 +90,11 @@ class PaymentMethodShape(ResponseSchema):
 
     takes_cards = serializers.BooleanField(help_text="Whether this installation charges cards.")
     card = serializers.CharField(allow_blank=True, help_text="Its brand and last digits. Empty without a card.")
-    cost_centre = serializers.CharField(allow_blank=True)
+    cost_centre = serializers.CharField(
+        allow_blank=True, help_text="The billing account's `reference`, to which invoices can be allocated."
+    )
     is_charging = serializers.BooleanField(help_text="Whether the outcome of a charge is expected within moments.")
-    open_invoices = OpenInvoiceShape(many=True)
+    open_invoices = OpenInvoiceShape(many=True, help_text="What is not paid in full, the oldest month first.")
     card_url = serializers.SerializerMethodField(help_text="Where a member enters a card. No route takes its number.")
 
     def get_card_url(self, overview: PaymentOverview) -> str | None:

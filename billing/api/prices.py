@@ -22,9 +22,9 @@ from tenants.api.strict import StrictView
 class TierSchema(ResponseSchema):
     """`price` for each `per` units beyond the first `above` units of a month."""
 
-    above = serializers.IntegerField()
-    price = serializers.IntegerField()
-    per = serializers.IntegerField()
+    above = serializers.IntegerField(help_text="How many units of a month come before this price applies.")
+    price = serializers.IntegerField(help_text="What `per` units cost, in the currency's minor unit.")
+    per = serializers.IntegerField(help_text="How many units `price` pays for.")
 
 
 class PriceRuleSchema(ResponseSchema):
@@ -33,8 +33,8 @@ class PriceRuleSchema(ResponseSchema):
     meter = serializers.CharField(help_text="running_time, storage, backup_storage or instances.")
     plan_type = serializers.CharField(source="size", allow_blank=True, help_text="A size. Empty: any other.")
     unit = serializers.SerializerMethodField(help_text="hour, GiB-hour or instance.")
-    tiers = TierSchema(many=True)
-    description = serializers.CharField(source="text")
+    tiers = TierSchema(many=True, help_text="The prices by quantity. A free first tier is an allowance.")
+    description = serializers.CharField(source="text", help_text="The rule in words, for people.")
 
     @classmethod
     def build(cls, instance: Any) -> dict[str, Any]:
@@ -49,33 +49,49 @@ class PriceRuleSchema(ResponseSchema):
 class CouponSchema(ResponseSchema):
     """A redeemed coupon. It takes off either a percentage, or an amount a month."""
 
-    percent_off = serializers.IntegerField()
-    amount_off = serializers.IntegerField()
-    until = serializers.DateTimeField()
+    percent_off = serializers.IntegerField(help_text="The percentage that it takes off. 0 if it takes off an amount.")
+    amount_off = serializers.IntegerField(
+        help_text="What it takes off each month, in minor units. 0 if it takes off a percentage."
+    )
+    until = serializers.DateTimeField(help_text="When the coupon stops applying.")
 
 
 class PriceListSchema(ResponseSchema):
     """The prices that apply now, without tax. Amounts are in the currency's minor unit."""
 
-    currency = serializers.CharField()
-    title = serializers.CharField(source="prices.title")
-    monthly_fee = serializers.IntegerField(source="prices.monthly_fee")
-    monthly_minimum = serializers.IntegerField(source="prices.commitment")
-    discount_percent = serializers.IntegerField(source="prices.discount_percent")
-    trial_until = serializers.DateTimeField(source="terms.trial_until", allow_null=True)
-    coupon = CouponSchema(source="terms.coupon", allow_null=True)
+    currency = serializers.CharField(help_text="The ISO 4217 code of the amounts' currency.")
+    title = serializers.CharField(source="prices.title", help_text="The name of the price book, as invoices show it.")
+    monthly_fee = serializers.IntegerField(source="prices.monthly_fee", help_text="The fixed charge for each month.")
+    monthly_minimum = serializers.IntegerField(
+        source="prices.commitment", help_text="The least that a month costs, however little is used."
+    )
+    discount_percent = serializers.IntegerField(
+        source="prices.discount_percent", help_text="The percentage that is taken off the charges."
+    )
+    trial_until = serializers.DateTimeField(
+        source="terms.trial_until",
+        allow_null=True,
+        help_text="Everything is free until this time. Null without a trial.",
+    )
+    coupon = CouponSchema(
+        source="terms.coupon", allow_null=True, help_text="The redeemed coupon that applies now. Null if there is none."
+    )
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
 class PriceIncreaseSchema(ResponseSchema):
     """All prices from a later time on, of which at least one is higher. Amounts are in the currency's minor unit."""
 
-    starts_at = serializers.DateTimeField()
-    currency = serializers.CharField()
-    title = serializers.CharField(source="prices.title")
-    monthly_fee = serializers.IntegerField(source="prices.monthly_fee")
-    monthly_minimum = serializers.IntegerField(source="prices.commitment")
-    discount_percent = serializers.IntegerField(source="prices.discount_percent")
+    starts_at = serializers.DateTimeField(help_text="When these prices replace the earlier ones.")
+    currency = serializers.CharField(help_text="The ISO 4217 code of the amounts' currency.")
+    title = serializers.CharField(source="prices.title", help_text="The name of the price book, as invoices show it.")
+    monthly_fee = serializers.IntegerField(source="prices.monthly_fee", help_text="The fixed charge for each month.")
+    monthly_minimum = serializers.IntegerField(
+        source="prices.commitment", help_text="The least that a month costs, however little is used."
+    )
+    discount_percent = serializers.IntegerField(
+        source="prices.discount_percent", help_text="The percentage that is taken off the charges."
+    )
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
@@ -107,7 +123,7 @@ class PricesView(StrictView):
 class CouponBody(StrictSerializer):
     """A coupon to redeem."""
 
-    code = serializers.CharField(max_length=200)
+    code = serializers.CharField(max_length=200, help_text="The text that the operator has given you.")
 
 
 class CouponsView(StrictView):

@@ -30,7 +30,9 @@ class AccountStatusShape(ResponseSchema):
 
     state = serializers.CharField(help_text=f"One of {_list_values(AccountState)}.")
     debt = serializers.CharField(allow_null=True, help_text=f"What has to be settled: one of {_list_values(Debt)}.")
-    next_step = AccountStepShape(allow_null=True)
+    next_step = AccountStepShape(
+        allow_null=True, help_text="What Flowplane will do next about this status. Null if nothing is planned."
+    )
     message = serializers.CharField(help_text="The status for people.")
     operator_reason = serializers.CharField(allow_blank=True, help_text="Why an operator has suspended it.")
 

@@ -39,18 +39,18 @@ class FindQuery(ClusterQuery):
 class MatchShape(ResponseSchema):
     """Something that was found."""
 
-    kind = one_of(("instance", "process", "monitor"))()
+    kind = one_of(("instance", "process", "monitor"))(help_text="What was found.")
     id = serializers.CharField(help_text="Its key or id in the cluster's view.")
-    title = serializers.CharField()
+    title = serializers.CharField(help_text="What to call it in a list of results.")
     place = serializers.CharField(help_text="Where it is, for people.")
 
 
 class ClusterMatchesShape(ResponseSchema):
     """The first matches in one cluster."""
 
-    cluster_id = serializers.UUIDField(source="row.pk")
-    cluster_name = serializers.CharField(source="row.name")
-    matches = MatchShape(many=True)
+    cluster_id = serializers.UUIDField(source="row.pk", help_text="The cluster that was searched.")
+    cluster_name = serializers.CharField(source="row.name", help_text="What the team calls that cluster.")
+    matches = MatchShape(many=True, help_text="What was found there.")
     error = serializers.CharField(source="reason", allow_null=True, help_text="Why it could not be searched.")
 
 

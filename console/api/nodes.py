@@ -20,9 +20,11 @@ from tenants.api.response_schema import ResponseSchema
 class ClusterNodeShape(ResponseSchema):
     """A node. Each has a copy of every partition of its cell."""
 
-    id = serializers.IntegerField()
-    cell = serializers.IntegerField()
-    state = one_of(("running", "not_running", "stopped", "unknown"))()
+    id = serializers.IntegerField(help_text="The node's number in its cluster, from 0 on.")
+    cell = serializers.IntegerField(help_text="The number of the node's cell, from 1 on.")
+    state = one_of(("running", "not_running", "stopped", "unknown"))(
+        help_text="Whether the node runs, as far as Flowplane knows."
+    )
     leads = serializers.ListField(child=serializers.IntegerField(), help_text="The partitions that it leads.")
 
 
@@ -30,7 +32,7 @@ class ClusterNodesShape(ResponseSchema):
     """All nodes of a cluster."""
 
     is_live = serializers.BooleanField(help_text="If false, the engine gave no answer, and no leader is known.")
-    nodes = ClusterNodeShape(many=True)
+    nodes = ClusterNodeShape(many=True, help_text="Each node, in the order of their numbers.")
 
 
 class NodesView(ActorView):

@@ -32,10 +32,12 @@ _SEVERITIES = {"stops": "error", "waits": "warning"}
 class NotificationShape(ResponseSchema):
     """Something that the caller should know."""
 
-    id = serializers.UUIDField()
-    title = serializers.CharField()
-    detail = serializers.CharField(allow_blank=True)
-    severity = one_of(("info", *_SEVERITIES.values()))()
+    id = serializers.UUIDField(help_text="Send it in `ids` to mark the notification as read.")
+    title = serializers.CharField(help_text="What has happened, in one line for people.")
+    detail = serializers.CharField(allow_blank=True, help_text="More about it, for people. It may be empty.")
+    severity = one_of(("info", *_SEVERITIES.values()))(
+        help_text="`error` if something has stopped, and `warning` if something waits."
+    )
     url = serializers.URLField(allow_null=True, help_text="Its page in the console.")
     at = serializers.DateTimeField(allow_null=True, help_text="When it happened. Null while it lasts.")
     is_read = serializers.BooleanField(help_text="Always false for a credential.")
@@ -44,7 +46,9 @@ class NotificationShape(ResponseSchema):
 class ReadNotificationsBody(StrictSerializer):
     """The notifications that a member has read."""
 
-    ids = serializers.ListField(child=serializers.UUIDField(), max_length=MAX_READ_NOTIFICATIONS)
+    ids = serializers.ListField(
+        child=serializers.UUIDField(), max_length=MAX_READ_NOTIFICATIONS, help_text="The notifications to mark as read."
+    )
 
 
 class NotificationsView(ActorView):

@@ -6,7 +6,7 @@ A period holds only numbers and one of our own codes, so the control plane may s
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
@@ -58,25 +58,30 @@ class Bottleneck(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class LoadPeriod:
-    """Counts are sums. Every other figure is a mean over half a minute: the highest one, on any node.
+    """Counts are sums. Every other figure is a mean over half a minute: the highest one, on any node."""
 
-    `start` is in seconds since 1970. `costly_percent` is the part of `cpu_percent` that long commands have taken.
-    """
+    start: int = field(default=0, metadata={"description": "When the period began, in seconds since 1970."})
+    command_count: int = field(default=0, metadata={"description": "How many commands clients have sent."})
+    refusal_count: int = field(default=0, metadata={"description": "How many commands a limit has refused."})
+    command_ms: int = field(default=0, metadata={"description": "How long a command took on average."})
+    sync_ms: int = field(default=0, metadata={"description": "How long a write to the log took on average."})
+    cpu_percent: int = field(default=0, metadata={"description": "The share of its time in which a node used a CPU."})
+    cpu_wait_percent: int = field(
+        default=0, metadata={"description": "The share of its time in which a node waited for a CPU."}
+    )
+    costly_percent: int = field(
+        default=0, metadata={"description": "The part of `cpu_percent` that long commands have taken."}
+    )
+    history_lag_ms: int = field(default=0, metadata={"description": "How far the history was behind the engine."})
+    job_wait_ms: int = field(
+        default=0, metadata={"description": "The longest wait of a job type's jobs for their workers."}
+    )
+    bottleneck: Bottleneck = field(
+        default=Bottleneck.NONE, metadata={"description": "What held the cluster up, if anything."}
+    )
 
-    start: int = 0
-    command_count: int = 0
-    refusal_count: int = 0
-    command_ms: int = 0
-    sync_ms: int = 0
-    cpu_percent: int = 0
-    cpu_wait_percent: int = 0
-    costly_percent: int = 0
-    history_lag_ms: int = 0
-    job_wait_ms: int = 0
-    bottleneck: Bottleneck = Bottleneck.NONE
 
-
-_NUMBERS: Final = tuple(field.name for field in fields(LoadPeriod) if field.name != "bottleneck")
+_NUMBERS: Final = tuple(it.name for it in fields(LoadPeriod) if it.name != "bottleneck")
 _LACKS_NODES: Final = (
     "Some nodes do not report, and the others show no cause of delays, so check whether those nodes are down."
 )

@@ -22,19 +22,23 @@ from tenants.db_time import database_now
 class SimulatedSuspensionShape(ResponseSchema):
     """A cluster that the budget would have suspended, and for how long."""
 
-    name = serializers.CharField()
-    seconds = serializers.IntegerField()
+    name = serializers.CharField(help_text="The cluster's name.")
+    seconds = serializers.IntegerField(help_text="For how long it would have been suspended in all.")
 
 
 class BudgetSimulationShape(ResponseSchema):
     """What the armed budget would have done last month. Amounts are in minor units, without tax."""
 
     revision = serializers.UUIDField(help_text="Arms the budget as it is now.")
-    month = serializers.CharField(source="result.period")
-    actual_net = serializers.IntegerField(source="result.actual_net")
-    saving = serializers.IntegerField(source="result.saving")
-    thresholds = BudgetThresholdShape(many=True)
-    slept = SimulatedSuspensionShape(many=True)
+    month = serializers.CharField(source="result.period", help_text="The simulated month, such as `2026-11`.")
+    actual_net = serializers.IntegerField(source="result.actual_net", help_text="What that month really cost.")
+    saving = serializers.IntegerField(
+        source="result.saving", help_text="How much less it would have cost with the armed budget."
+    )
+    thresholds = BudgetThresholdShape(
+        many=True, help_text="The budget's thresholds, with the times at which they would have fired."
+    )
+    slept = SimulatedSuspensionShape(many=True, help_text="The clusters that the budget would have suspended.")
     clusters = serializers.ListField(child=serializers.UUIDField(), help_text="Those that it may suspend today.")
 
 

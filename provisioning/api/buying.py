@@ -24,19 +24,21 @@ _REQUIREMENT = "What anything priced requires: `card`, `approval`, or nothing."
 class PlanLimitsSchema(ResponseSchema):
     """A plan and its limits. Null is no limit."""
 
-    slug = serializers.CharField()
-    name = serializers.CharField()
-    max_clusters = serializers.IntegerField()
-    max_members = serializers.IntegerField()
-    max_credentials_per_cluster = serializers.IntegerField()
-    max_memory_mib = serializers.IntegerField(allow_null=True)
-    max_disk_mib = serializers.IntegerField(allow_null=True)
+    slug = serializers.CharField(help_text="The plan's permanent id, by which requests name it.")
+    name = serializers.CharField(help_text="What the console calls the plan.")
+    max_clusters = serializers.IntegerField(help_text="How many clusters the organization may have.")
+    max_members = serializers.IntegerField(help_text="How many members the organization may have.")
+    max_credentials_per_cluster = serializers.IntegerField(
+        help_text="How many active credentials each cluster may have."
+    )
+    max_memory_mib = serializers.IntegerField(allow_null=True, help_text="For all nodes together. Null: no limit.")
+    max_disk_mib = serializers.IntegerField(allow_null=True, help_text="For all nodes together. Null: no limit.")
 
 
 class OfferedPlanSchema(ResponseSchema):
     """A plan that owners can choose."""
 
-    plan = PlanLimitsSchema()
+    plan = PlanLimitsSchema(help_text="The plan's name and limits.")
     requirement = serializers.CharField(source="plan.requirement", allow_blank=True, help_text=_REQUIREMENT)
     price_list = PriceListSchema(source="current", allow_null=True, help_text="Null if nothing costs anything.")
     increases_at = serializers.ListField(
@@ -47,68 +49,80 @@ class OfferedPlanSchema(ResponseSchema):
 class ServiceTermsSchema(ResponseSchema):
     """The legal texts, and how to get support."""
 
-    terms_version = serializers.CharField()
-    terms_url = serializers.CharField()
-    privacy_url = serializers.CharField()
-    imprint_url = serializers.CharField(allow_blank=True)
-    support_email = serializers.CharField()
+    terms_version = serializers.CharField(
+        help_text="The present version of the terms, which an owner sends to accept them."
+    )
+    terms_url = serializers.CharField(help_text="Where the terms of service can be read.")
+    privacy_url = serializers.CharField(help_text="Where the privacy policy can be read.")
+    imprint_url = serializers.CharField(
+        allow_blank=True, help_text="Where the seller's legal notice can be read. It may be empty."
+    )
+    support_email = serializers.CharField(help_text="The address to which customers write for help.")
 
 
 class PublicSellerSchema(ResponseSchema):
     """Who sells the service."""
 
-    legal_name = serializers.CharField(allow_blank=True)
-    street = serializers.CharField(allow_blank=True)
-    postcode = serializers.CharField(allow_blank=True)
-    city = serializers.CharField(allow_blank=True)
-    country = serializers.CharField(allow_blank=True)
-    vat_id = serializers.CharField(allow_blank=True)
-    legal_notice = serializers.CharField(allow_blank=True)
+    legal_name = serializers.CharField(allow_blank=True, help_text="The name under which the seller issues invoices.")
+    street = serializers.CharField(allow_blank=True, help_text="The address's street and house number.")
+    postcode = serializers.CharField(allow_blank=True, help_text="The address's postal code.")
+    city = serializers.CharField(allow_blank=True, help_text="The address's town or city.")
+    country = serializers.CharField(allow_blank=True, help_text="The ISO 3166 code of the address's country.")
+    vat_id = serializers.CharField(allow_blank=True, help_text="The VAT identification number. Empty if there is none.")
+    legal_notice = serializers.CharField(
+        allow_blank=True, help_text="Further legal details that the seller's invoices state."
+    )
 
 
 class PublicOfferSchema(ResponseSchema):
     """What a visitor may know before signing up."""
 
-    service = ServiceTermsSchema(source="rules")
-    seller = PublicSellerSchema(allow_null=True)
-    plans = OfferedPlanSchema(many=True)
+    service = ServiceTermsSchema(source="rules", help_text="The legal texts, and how to get support.")
+    seller = PublicSellerSchema(
+        allow_null=True, help_text="Who sells the service. Null if the operator has entered no seller."
+    )
+    plans = OfferedPlanSchema(many=True, help_text="The plans that owners can choose, with their prices.")
 
 
 class TermsAcceptanceSchema(ResponseSchema):
     """The version of the terms that the owner has accepted last."""
 
-    version = serializers.CharField()
-    url = serializers.CharField()
-    accepted_at = serializers.DateTimeField()
+    version = serializers.CharField(help_text="The `terms_version` that was accepted.")
+    url = serializers.CharField(help_text="Where those terms could be read.")
+    accepted_at = serializers.DateTimeField(help_text="When the owner agreed to them.")
 
 
 class PlanOverviewSchema(ResponseSchema):
     """The organization's plan and terms."""
 
-    plan = PlanLimitsSchema(source="limits")
+    plan = PlanLimitsSchema(source="limits", help_text="The present plan and its limits.")
     requirement = serializers.CharField(allow_blank=True, help_text=_REQUIREMENT)
-    is_approved = serializers.BooleanField()
+    is_approved = serializers.BooleanField(
+        help_text="Whether an operator has approved the organization, which then needs no card."
+    )
     service = ServiceTermsSchema(source="rules", allow_null=True, help_text="Null while the service rules are off.")
-    acceptance = TermsAcceptanceSchema(allow_null=True)
-    other_plans = OfferedPlanSchema(source="others", many=True)
+    acceptance = TermsAcceptanceSchema(
+        allow_null=True, help_text="The terms that the owner has accepted last. Null if there are none."
+    )
+    other_plans = OfferedPlanSchema(source="others", many=True, help_text="The plans to which the owner can change.")
 
 
 class PlanChangeSchema(ResponseSchema):
     """A change of plan. Amounts are for an average month of the present clusters, in minor units and without tax."""
 
-    target = OfferedPlanSchema()
-    limits_before = PlanLimitsSchema()
-    limits_after = PlanLimitsSchema()
-    currency = serializers.CharField(source="prices.currency")
-    monthly_before = serializers.IntegerField()
-    monthly_after = serializers.IntegerField()
+    target = OfferedPlanSchema(help_text="The new plan, with its prices.")
+    limits_before = PlanLimitsSchema(help_text="The limits that apply without the change.")
+    limits_after = PlanLimitsSchema(help_text="The limits that apply on the new plan.")
+    currency = serializers.CharField(source="prices.currency", help_text="The ISO 4217 code of the amounts' currency.")
+    monthly_before = serializers.IntegerField(help_text="What an average month costs on the present plan.")
+    monthly_after = serializers.IntegerField(help_text="What an average month costs on the new plan.")
     quote = serializers.CharField(help_text="Stands for the new prices.")
 
 
 class PlanChoiceBody(StrictSerializer):
     """The plan to change to."""
 
-    plan = serializers.CharField(max_length=32)
+    plan = serializers.CharField(max_length=32, help_text="The `slug` of one of the organization's `other_plans`.")
     terms_version = serializers.CharField(max_length=40, required=False, help_text="Accepts the terms of this version.")
     quote = serializers.CharField(
         max_length=16, required=False, help_text="From a dry run. The answer is 409 if the prices have changed since."
@@ -118,7 +132,7 @@ class PlanChoiceBody(StrictSerializer):
 class TermsBody(StrictSerializer):
     """The terms to accept."""
 
-    version = serializers.CharField(max_length=40)
+    version = serializers.CharField(max_length=40, help_text="The service's present `terms_version`.")
 
 
 class PublicOfferView(StrictView):

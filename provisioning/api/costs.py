@@ -18,7 +18,7 @@ from tenants.api.response_schema import ResponseSchema
 class RunningCostShape(ResponseSchema):
     """A cluster's cost in minor units, before discounts and tax. All is null if it has no price."""
 
-    currency = serializers.CharField(allow_null=True)
+    currency = serializers.CharField(allow_null=True, help_text="The ISO 4217 code of the amounts' currency.")
     monthly = serializers.IntegerField(allow_null=True, help_text="Running time and disk, as the cluster is now.")
     so_far = serializers.IntegerField(allow_null=True, help_text="In this month. Null without `billing:read`.")
 

@@ -30,8 +30,8 @@ class DepartureShape(ResponseSchema):
     """A former member whose tasks and credentials no admin has settled yet."""
 
     id = serializers.UUIDField(help_text="The id that the member had.")
-    email = serializers.CharField()
-    created_at = serializers.DateTimeField()
+    email = serializers.CharField(help_text="The address that the member had.")
+    created_at = serializers.DateTimeField(help_text="When the member left the organization.")
     reopened_at = serializers.DateTimeField(allow_null=True, help_text="When a restore last undid its settlement.")
 
 
@@ -46,7 +46,9 @@ class LeftoverShape(ResponseSchema):
     id = serializers.UUIDField(help_text="For what is in a cluster, the cluster's.")
     setting_id = serializers.CharField(help_text="The id of a cluster's export, webhook, source or sender key.")
     name = serializers.CharField(help_text="Empty if you may not read it.")
-    last_used_at = serializers.DateTimeField(allow_null=True)
+    last_used_at = serializers.DateTimeField(
+        allow_null=True, help_text="When the credential or token was last used. Null if that is not known."
+    )
     task_count = serializers.IntegerField(allow_null=True, help_text=f"Counted up to {MAX_COUNTED}.")
     problem = serializers.CharField(help_text="Why it could not be read or settled, or empty.")
 
@@ -54,7 +56,7 @@ class LeftoverShape(ResponseSchema):
 class DepartureDetailShape(DepartureShape):
     """A former member, and what they have left."""
 
-    leftovers = LeftoverShape(many=True)
+    leftovers = LeftoverShape(many=True, help_text="The tasks, credentials and integrations that the member has left.")
 
 
 class SettlementBody(StrictSerializer):
@@ -71,7 +73,7 @@ class SettlementBody(StrictSerializer):
 class SettlementShape(ResponseSchema):
     """What could not be settled. If there is nothing, the departure is no longer listed."""
 
-    leftovers = LeftoverShape(many=True)
+    leftovers = LeftoverShape(many=True, help_text="What remains to be settled. Each entry's `problem` says why.")
 
 
 class DeparturesView(StrictView):

@@ -44,22 +44,30 @@ class MaintenanceWindowSchema(MaintenanceWindowChange):
 class PendingMaintenanceSchema(ResponseSchema):
     """An operation that Flowplane will request."""
 
-    id = serializers.UUIDField(source="row.pk")
+    id = serializers.UUIDField(source="row.pk", help_text="Identifies it in the routes that start or postpone it.")
     kind = serializers.CharField(source="row.kind", help_text="upgrade or move.")
     target = serializers.CharField(source="row.target", allow_blank=True, help_text="A move has none until it starts.")
-    reason = serializers.CharField(source="row.reason")
-    not_before = serializers.DateTimeField(source="row.not_before")
+    reason = serializers.CharField(source="row.reason", help_text="Why the change is needed, for people.")
+    not_before = serializers.DateTimeField(
+        source="row.not_before", help_text="The earliest time at which Flowplane starts it by itself."
+    )
     starts_at = serializers.DateTimeField(allow_null=True, help_text="Null before it has a date, and once it started.")
     deadline = serializers.DateTimeField(source="row.deadline", allow_null=True, help_text="Then no window applies.")
     postpones_to = serializers.DateTimeField(allow_null=True, help_text="Null if it cannot be postponed.")
-    waits_for = serializers.CharField(allow_blank=True)
-    operation_id = serializers.UUIDField(source="row.operation_id", allow_null=True)
+    waits_for = serializers.CharField(allow_blank=True, help_text="What it is waiting for, for people. Usually empty.")
+    operation_id = serializers.UUIDField(
+        source="row.operation_id",
+        allow_null=True,
+        help_text="The operation that carries it out. Null until it has started.",
+    )
 
 
 class ClusterMaintenanceSchema(serializers.Serializer[Any]):
     """What is ahead of a cluster."""
 
-    pending = PendingMaintenanceSchema(many=True)
+    pending = PendingMaintenanceSchema(
+        many=True, help_text="The upgrades and moves that Flowplane has planned for the cluster."
+    )
     supported_until = serializers.DateField(allow_null=True, help_text="The last day of support for its release.")
 
 

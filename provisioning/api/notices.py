@@ -20,22 +20,28 @@ from tenants.api.strict import accepts
 class NoticeUpdateSchema(serializers.Serializer[Any]):
     """News about a service notice."""
 
-    id = serializers.UUIDField()
-    at = serializers.DateTimeField()
-    text = serializers.CharField()
+    id = serializers.UUIDField(help_text="Identifies the update within its notice.")
+    at = serializers.DateTimeField(help_text="When an operator added the update.")
+    text = serializers.CharField(help_text="The news, as plain text.")
 
 
 class NoticeSchema(ResponseSchema):
     """A service notice."""
 
-    id = serializers.UUIDField()
+    id = serializers.UUIDField(help_text="Identifies the notice. It stays the same when the notice changes.")
     kind = serializers.CharField(help_text="`information`, `maintenance`, `disruption` or `outage`.")
     state = serializers.CharField(help_text="`draft`, `scheduled`, `ongoing` or `ended`.")
-    text = serializers.CharField()
+    text = serializers.CharField(help_text="What the operator announces, as plain text.")
     regions = serializers.ListField(child=serializers.CharField(), help_text="Empty: it concerns all organizations.")
-    starts_at = serializers.DateTimeField(allow_null=True)
-    ends_at = serializers.DateTimeField(allow_null=True)
-    published_at = serializers.DateTimeField(allow_null=True)
+    starts_at = serializers.DateTimeField(
+        allow_null=True, help_text="Until this time, the notice is `scheduled`. Null if it applies at once."
+    )
+    ends_at = serializers.DateTimeField(
+        allow_null=True, help_text="From this time on, the notice is `ended`. Null if no end is set."
+    )
+    published_at = serializers.DateTimeField(
+        allow_null=True, help_text="When an operator made it visible. Null in a draft."
+    )
     updates = NoticeUpdateSchema(many=True, help_text="The newest first.")
 
     read_state = staticmethod(state_of)

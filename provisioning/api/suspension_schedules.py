@@ -50,9 +50,9 @@ class SchedulePreviewSchema(ResponseSchema):
 
     hours_asleep = serializers.FloatField(source="hours_suspended", help_text="The hours suspended in a week.")
     saving = serializers.IntegerField(help_text="In a month, in minor units.")
-    currency = serializers.CharField()
-    since = serializers.DateTimeField()
-    until = serializers.DateTimeField()
+    currency = serializers.CharField(help_text="The ISO 4217 code of the currency of `saving`.")
+    since = serializers.DateTimeField(help_text="When the present or next suspension begins.")
+    until = serializers.DateTimeField(help_text="When the present or next suspension ends.")
     is_asleep_now = serializers.BooleanField(source="is_suspended_now", help_text="Whether that suspension has begun.")
 
 
@@ -61,7 +61,9 @@ class SuspensionScheduleSchema(_Hours):
     """The hours in which a cluster runs. It is suspended at all other times."""
 
     is_active = serializers.BooleanField(help_text="False if the cluster now needs a confirmation that this lacks.")
-    confirmed_by = serializers.CharField(allow_null=True)
+    confirmed_by = serializers.CharField(
+        allow_null=True, help_text="The person who has confirmed the schedule. Null if nobody has."
+    )
     preview = SchedulePreviewSchema(required=False, help_text="Only in a dry run.")
 
 

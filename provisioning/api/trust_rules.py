@@ -38,20 +38,26 @@ class TrustRuleBody(StrictSerializer):
 class TrustRuleChangeBody(TrustRuleBody):
     """Changes to a rule. Omitted members stay."""
 
-    issuer = serializers.CharField(required=False)
+    issuer = serializers.CharField(required=False, help_text="The token's `iss`.")
     claims = serializers.DictField(child=serializers.CharField(), required=False, help_text="Replaces all claims.")
 
 
 class TrustRuleShape(ResponseSchema):
     """A trust rule."""
 
-    id = serializers.UUIDField(source="pk")
-    issuer = serializers.CharField()
-    audience = serializers.CharField()
-    claims = serializers.DictField(child=serializers.CharField())
-    jwks = serializers.DictField(allow_null=True)
-    created_at = serializers.DateTimeField()
-    last_used_at = serializers.DateTimeField(source="stand_in.last_used_at", allow_null=True)
+    id = serializers.UUIDField(source="pk", help_text="Identifies the rule within its credential.")
+    issuer = serializers.CharField(help_text="The `iss` that a token must have.")
+    audience = serializers.CharField(help_text="The `aud` that a token must have.")
+    claims = serializers.DictField(child=serializers.CharField(), help_text="The claims that must all match exactly.")
+    jwks = serializers.DictField(
+        allow_null=True, help_text="The issuer's public keys. Null: found by OpenID Connect discovery."
+    )
+    created_at = serializers.DateTimeField(help_text="When the rule was added.")
+    last_used_at = serializers.DateTimeField(
+        source="stand_in.last_used_at",
+        allow_null=True,
+        help_text="When a token was last exchanged by it, approximately. Null if none was.",
+    )
 
 
 _PAGE = page_serializer("TrustRule", TrustRuleShape)

@@ -13,6 +13,8 @@ from rest_framework.response import Response
 from tenants.actor import Actor
 from tenants.paging import Slice
 
+NEXT_CURSOR_HELP = "Send it as `cursor` to get the next page. Null on the last page."
+
 
 class StrictSerializer(serializers.Serializer[Any]):
     """A request body that rejects unknown fields, so that typos are not ignored."""
@@ -50,5 +52,8 @@ def page_response(items: Slice[Any], serialize: Callable[[Any], dict[str, Any]])
 
 def page_serializer(name: str, item: type[serializers.Serializer[Any]]) -> type[serializers.Serializer[Any]]:
     """Return a serializer for a page of these items, for the OpenAPI document."""
-    fields = {"items": item(many=True), "next_cursor": serializers.CharField(allow_null=True)}
+    fields = {
+        "items": item(many=True, help_text="The entries of this page."),
+        "next_cursor": serializers.CharField(allow_null=True, help_text=NEXT_CURSOR_HELP),
+    }
     return type(f"{name}Page", (serializers.Serializer,), fields)

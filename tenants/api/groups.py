@@ -29,25 +29,25 @@ _ROLE_HELP = "The role of its members, except the owner. Of several groups' role
 class GroupBody(StrictSerializer):
     """A new group."""
 
-    name = _GroupName(allow_blank=True)
-    limits = AccessLimits()
+    name = _GroupName(allow_blank=True, help_text="Tasks name it as a candidate group, in any case.")
+    limits = AccessLimits(help_text="The clusters and stages to which access is limited. Null sets no limits.")
     role = serializers.CharField(required=False, allow_null=True, help_text=_ROLE_HELP)
 
 
 class GroupChangeBody(GroupBody):
     """A group's new name, limits or role. Omitted fields are unchanged."""
 
-    name = _GroupName(allow_blank=True, required=False)
+    name = _GroupName(allow_blank=True, required=False, help_text="Tasks name it as a candidate group, in any case.")
 
 
 class GroupShape(ResponseSchema):
     """A group of members. Tasks name it as a candidate group, in any case."""
 
-    id = serializers.UUIDField()
-    name = serializers.CharField()
+    id = serializers.UUIDField(help_text="Identifies the group in routes and mappings. It stays after a rename.")
+    name = serializers.CharField(help_text="Tasks name it as a candidate group, in any case.")
     member_count = serializers.IntegerField(help_text="`GET /members?group=ID` lists them.")
-    created_at = serializers.DateTimeField()
-    limits = AccessLimits()
+    created_at = serializers.DateTimeField(help_text="When the group was added.")
+    limits = AccessLimits(help_text="The clusters and stages to which access is limited. Null sets no limits.")
     role = serializers.CharField(allow_null=True, help_text=_ROLE_HELP)
 
 

@@ -37,19 +37,21 @@ class DomainBody(StrictSerializer):
 class DomainShape(ResponseSchema):
     """A domain of e-mail addresses."""
 
-    id = serializers.UUIDField()
-    name = serializers.CharField()
+    id = serializers.UUIDField(help_text="Identifies the domain in the routes that verify or delete it.")
+    name = serializers.CharField(help_text="The part of an address after the @, such as example.com.")
     record_name = serializers.CharField(help_text="Publish a TXT record with this name and `record_value`.")
-    record_value = serializers.CharField()
-    verified_at = serializers.DateTimeField(allow_null=True)
-    created_at = serializers.DateTimeField()
+    record_value = serializers.CharField(help_text="The text that the TXT record must have.")
+    verified_at = serializers.DateTimeField(
+        allow_null=True, help_text="When Flowplane found the TXT record. Null until then."
+    )
+    created_at = serializers.DateTimeField(help_text="When the domain was added.")
 
 
 class GroupMapping(StrictSerializer):
     """Each sign-in adds the member to the group if the claim has one of its values, and removes them otherwise."""
 
-    value = serializers.CharField()
-    group_id = serializers.UUIDField()
+    value = serializers.CharField(help_text="A group as the provider names it in `groups_claim`.")
+    group_id = serializers.UUIDField(help_text="The organization's group that stands for it.")
 
 
 class _Settings(StrictSerializer):
@@ -79,7 +81,9 @@ class _Settings(StrictSerializer):
         "groups add. Null, the default, gives all clusters to a member who is in no limited group."
     )
     groups_claim = _text("The claim or attribute that lists groups. At first `groups`.")
-    group_mappings = GroupMapping(many=True, required=False)
+    group_mappings = GroupMapping(
+        many=True, required=False, help_text="Which of the provider's groups put a member into which group here."
+    )
     is_required = serializers.BooleanField(required=False, help_text="For every member except the owner.")
 
 
@@ -93,19 +97,21 @@ class IdentityProviderChange(_Settings):
 class IdentityProviderBody(IdentityProviderChange):
     """A new identity provider."""
 
-    name = NameField()
-    protocol = serializers.ChoiceField(list(identity_providers.FIELDS_OF_PROTOCOL))
+    name = NameField(help_text="Shown to anybody who enters an address at a verified domain.")
+    protocol = serializers.ChoiceField(
+        list(identity_providers.FIELDS_OF_PROTOCOL), help_text="Whether members sign in by OpenID Connect or SAML."
+    )
 
 
 class IdentityProviderShape(_Settings):
     """An organization's identity provider."""
 
-    id = serializers.UUIDField()
-    protocol = serializers.CharField()
+    id = serializers.UUIDField(help_text="Identifies the provider within Flowplane.")
+    protocol = serializers.CharField(help_text="Whether members sign in by OpenID Connect or SAML.")
     start_url = serializers.CharField(help_text="Where members begin to sign in.")
     callback_url = serializers.CharField(help_text="The redirect URI or assertion consumer service.")
     entity_id = serializers.CharField(help_text="Flowplane's SAML entity ID, which also serves its metadata.")
-    created_at = serializers.DateTimeField()
+    created_at = serializers.DateTimeField(help_text="When the provider was set up.")
     warnings = serializers.SerializerMethodField(
         help_text="Says if new members may get more clusters than you intend, or if members are known only by a name."
     )

@@ -16,8 +16,18 @@ _Stages = documented(serializers.ListField, type="array", items={"type": "string
 class AccessLimits(StrictSerializer):
     """Admits these clusters, and all clusters of these stages. Two empty lists admit none. Null sets no limits."""
 
-    clusters = serializers.ListField(child=serializers.UUIDField(), required=False, max_length=MAX_CLUSTERS)
-    stages = _Stages(child=serializers.CharField(max_length=40), required=False, max_length=40)
+    clusters = serializers.ListField(
+        child=serializers.UUIDField(),
+        required=False,
+        max_length=MAX_CLUSTERS,
+        help_text="The ids of the clusters that are admitted, whatever their stages.",
+    )
+    stages = _Stages(
+        child=serializers.CharField(max_length=40),
+        required=False,
+        max_length=40,
+        help_text="All clusters of these stages are admitted, also future ones.",
+    )
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**{"required": False, "allow_null": True, **options})

@@ -21,14 +21,14 @@ from tenants.services import logins
 class LoginShape(ResponseSchema):
     """A device that a member has confirmed. It begins at `POST /oauth/device_authorization`."""
 
-    id = serializers.UUIDField()
-    member_id = serializers.UUIDField(source="membership_id")
-    email = serializers.CharField(source="membership.user.email")
+    id = serializers.UUIDField(help_text="Identifies the login in the route that ends it.")
+    member_id = serializers.UUIDField(source="membership_id", help_text="The member who has confirmed the device.")
+    email = serializers.CharField(source="membership.user.email", help_text="That member's address.")
     scopes = serializers.ListField(child=serializers.CharField(), help_text="As far as the member's role has them.")
     source_address = serializers.CharField(help_text="From where the device last asked for tokens.")
-    created_at = serializers.DateTimeField()
-    refreshed_at = serializers.DateTimeField()
-    expires_at = serializers.DateTimeField()
+    created_at = serializers.DateTimeField(help_text="When the member confirmed the device.")
+    refreshed_at = serializers.DateTimeField(help_text="When the device last got tokens.")
+    expires_at = serializers.DateTimeField(help_text="When the login ends, unless a refresh extends it before then.")
 
 
 class LoginsView(StrictView):

@@ -26,7 +26,7 @@ from tenants.services.federation.warnings import warn_of_tokens
 class ScimTokenBody(StrictSerializer):
     """A new token for `/scim/v2`."""
 
-    name = NameField()
+    name = NameField(help_text="Which directory uses the token, for people.")
     role = one_of(it for it in Role if it is not Role.OWNER)(
         required=False, help_text="The role of the members whom it adds. At first `viewer`."
     )
@@ -40,18 +40,20 @@ class ScimTokenBody(StrictSerializer):
 class ScimTokenChangeBody(ScimTokenBody):
     """A token's changes. Existing members keep their roles and limits."""
 
-    name = NameField(required=False)
+    name = NameField(required=False, help_text="Which directory uses the token, for people.")
 
 
 class ScimTokenShape(ResponseSchema):
     """A token for `/scim/v2`, which is valid until it is revoked."""
 
-    id = serializers.UUIDField()
-    name = serializers.CharField()
-    role = serializers.CharField()
-    limits = AccessLimits()
-    created_at = serializers.DateTimeField()
-    last_used_at = serializers.DateTimeField(allow_null=True)
+    id = serializers.UUIDField(help_text="Identifies the token in the routes that change or revoke it.")
+    name = serializers.CharField(help_text="Which directory uses the token, for people.")
+    role = serializers.CharField(help_text="The role of the members whom it adds.")
+    limits = AccessLimits(help_text="The limits of the members whom it adds. Null sets none.")
+    created_at = serializers.DateTimeField(help_text="When the token was issued.")
+    last_used_at = serializers.DateTimeField(
+        allow_null=True, help_text="When the directory last sent it, to the minute. Null if it never has."
+    )
     warnings = serializers.SerializerMethodField(
         help_text="Says if new members may get more clusters than you intend, or if `externalId` is only a name."
     )
@@ -65,7 +67,9 @@ class ScimTokenShape(ResponseSchema):
 class NewScimTokenShape(ScimTokenShape):
     """A token with its secret, which is shown only once."""
 
-    token = serializers.CharField(allow_null=True)
+    token = serializers.CharField(
+        allow_null=True, help_text="The bearer token for the directory. Store it now. Null in a repeated response."
+    )
 
 
 class ScimTokensView(StrictView):

@@ -25,7 +25,9 @@ class SignInPolicyBody(StrictSerializer):
 class SignInPolicyShape(ResponseSchema):
     """What members must show. Credentials, and sessions from the organization's own provider, are exempt."""
 
-    requires_second_factor = serializers.BooleanField()
+    requires_second_factor = serializers.BooleanField(
+        help_text="If true, browser sessions and command-line logins need a second factor."
+    )
 
 
 class SignInPolicyView(StrictView):

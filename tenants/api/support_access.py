@@ -18,15 +18,21 @@ from tenants.services import support_access
 class SupportAccessBody(StrictSerializer):
     """For how long operators may read the organization's workflows."""
 
-    hours = serializers.IntegerField(min_value=1, max_value=support_access.MAX_HOURS)
-    with_variables = serializers.BooleanField(default=False)
+    hours = serializers.IntegerField(
+        min_value=1, max_value=support_access.MAX_HOURS, help_text="For how long operators may read, from now on."
+    )
+    with_variables = serializers.BooleanField(
+        default=False, help_text="Whether operators may also read variables and other business data."
+    )
 
 
 class SupportAccessShape(ResponseSchema):
     """What operators may read of the organization's workflows."""
 
     expires_at = serializers.DateTimeField(allow_null=True, help_text="Null while they have no access.")
-    with_variables = serializers.BooleanField()
+    with_variables = serializers.BooleanField(
+        help_text="Whether operators may also read variables and other business data."
+    )
 
 
 class SupportAccessView(StrictView):

@@ -31,7 +31,7 @@ class OrganizationWebhookBody(StrictSerializer):
     A new `url`, `routing_key` or `headers` queues the delivery `webhook.probe`, which notifies nobody.
     """
 
-    name = NameField()
+    name = NameField(help_text="Who receives the events, for people.")
     url = serializers.CharField(help_text="A public HTTPS address. Responses show only its origin.")
     events = serializers.ListField(
         child=_EventName(), help_text="Invoices need `billing:read`, and the others `clusters:read`."
@@ -54,9 +54,11 @@ class OrganizationWebhookBody(StrictSerializer):
 class OrganizationWebhookChangeBody(OrganizationWebhookBody):
     """Changes to a webhook. Omitted members stay."""
 
-    name = NameField(required=False)
-    url = serializers.CharField(required=False)
-    events = serializers.ListField(child=_EventName(), required=False)
+    name = NameField(required=False, help_text="Who receives the events, for people.")
+    url = serializers.CharField(required=False, help_text="A public HTTPS address. Responses show only its origin.")
+    events = serializers.ListField(
+        child=_EventName(), required=False, help_text="Replaces the types of events that the webhook gets."
+    )
 
 
 class OrganizationWebhookShape(ResponseSchema):
@@ -67,31 +69,43 @@ class OrganizationWebhookShape(ResponseSchema):
     kind, number, currency, total in minor units, due_on).
     """
 
-    id = serializers.UUIDField()
-    name = serializers.CharField()
-    kind = serializers.CharField()
-    origin = serializers.CharField()
-    header_names = serializers.ListField(child=serializers.CharField(), allow_null=True)
-    events = serializers.ListField(child=serializers.CharField())
-    is_paused = serializers.BooleanField()
-    created_at = serializers.DateTimeField()
+    id = serializers.UUIDField(help_text="Identifies the webhook in routes, and in the data of its messages.")
+    name = serializers.CharField(help_text="Who receives the events, for people.")
+    kind = serializers.CharField(
+        help_text="The form of its messages: `webhook` for signed JSON, or the name of a service."
+    )
+    origin = serializers.CharField(
+        help_text="The scheme and host of its URL. The rest may be secret, and is not shown."
+    )
+    header_names = serializers.ListField(
+        child=serializers.CharField(),
+        allow_null=True,
+        help_text="The headers that each request gets, without their secret values. Null if none.",
+    )
+    events = serializers.ListField(
+        child=serializers.CharField(), help_text="The types of events that the webhook gets."
+    )
+    is_paused = serializers.BooleanField(help_text="Messages wait while it is paused.")
+    created_at = serializers.DateTimeField(help_text="When the webhook was added.")
 
 
 class OrganizationWebhookSecretShape(OrganizationWebhookShape):
     """A webhook with its secret for Standard Webhooks, which is shown only once."""
 
-    secret = serializers.CharField(allow_null=True)
+    secret = serializers.CharField(
+        allow_null=True, help_text="Verifies the messages' signatures. Store it now. Null in a repeated response."
+    )
 
 
 class OrganizationDeliveryShape(ResponseSchema):
     """One message for a webhook. The last 1,000 are kept for 30 days."""
 
     id = serializers.UUIDField(help_text="The header `webhook-id`.")
-    event = serializers.CharField()
+    event = serializers.CharField(help_text="The type of the event, such as `backup.failed`.")
     state = serializers.CharField(help_text="`pending`, `delivered` or `failed`.")
-    attempts = serializers.IntegerField()
+    attempts = serializers.IntegerField(help_text="How often Flowplane has tried to send the message.")
     error = serializers.CharField(help_text="Why the last attempt failed, or empty.")
-    created_at = serializers.DateTimeField()
+    created_at = serializers.DateTimeField(help_text="When the message was queued.")
 
 
 def _show(webhook: Any, secret: str = "") -> dict[str, Any]:

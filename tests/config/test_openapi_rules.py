@@ -1,4 +1,4 @@
-"""The rules that keep generated clients working. tests/e2e/test_generated_clients.py compiles and runs real ones."""
+"""The rules that keep generated clients working and explained. tests/e2e/test_generated_clients.py runs real ones."""
 
 import re
 from collections import Counter
@@ -118,3 +118,21 @@ def test_a_change_sends_nothing_that_its_caller_has_not_set(nodes):
             member = schema["properties"][name]
             assert "default" not in member, (body, name)
             assert member.get("type") not in ("array", "object") or member.get("x-nullable"), (body, name)
+
+
+def list_words(text):
+    """Return a text's words in the singular, without those that mean nothing by themselves."""
+    words = re.findall(r"[a-z0-9]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", text).lower())
+    return {word.removesuffix("s") for word in words} - {"", "a", "an", "at", "i", "it", "of", "the", "thi", "whether"}
+
+
+def test_each_field_has_a_description_that_says_more_than_its_name(schemas):
+    undescribed = []
+    for name, schema in schemas.items():
+        for field, declared in schema.get("properties", {}).items():
+            # drf-spectacular appends a list of the choices, which describes nothing.
+            description = re.sub(r"^\* `.*", "", declared.get("description", ""), flags=re.MULTILINE)
+            if list_words(description) <= list_words(f"{name} {field}"):
+                undescribed.append(f"{name}.{field}")
+
+    assert not undescribed, f"Give these a `help_text`, or in the engine an `about`: {' '.join(undescribed)}"

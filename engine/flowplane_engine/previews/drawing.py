@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import Final, TypedDict
+from typing import Annotated, Final, TypedDict
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.diagram.automatic import lay_out
 from flowplane_engine.languages.diagram.drawn import read_layout
 from flowplane_engine.languages.diagram.shapes import SCOPES, list_nodes
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.types import Opaque
+from flowplane_engine.protocol.types import Opaque, about
 
 MAX_PARTS: Final = 2000
 
@@ -18,9 +18,9 @@ MAX_PARTS: Final = 2000
 class Diagram(TypedDict):
     """A version of a process as shapes and edges."""
 
-    is_automatic: bool
-    shapes: list[Opaque]
-    edges: list[Opaque]
+    is_automatic: Annotated[bool, about("True if the model lacks coordinates, so that the engine has made the layout.")]
+    shapes: Annotated[list[Opaque], about("The elements with their places, in drawing order from the bottom layer up.")]
+    edges: Annotated[list[Opaque], about("The lines between the shapes, such as sequence flows.")]
 
 
 def draw(xml: bytes, process_id: str, subprocess_id: str = "") -> Diagram:

@@ -119,39 +119,43 @@ class LogRange(msgspec.Struct, frozen=True):
 class ProcessUse(msgspec.Struct):
     """A process's top-level instances, with all that they have called. `paged_size` is the part on disk."""
 
-    process_id: str
-    count: int = 0
-    size: int = 0
-    largest_key: str | None = None
-    largest_size: int = 0
-    is_paused: bool = False
-    stopped_count: int = 0
-    paged_size: int = 0
+    process_id: Annotated[str, about("The process's id in its model.")]
+    count: Annotated[int, about("How many top-level instances of it are running.")] = 0
+    size: Annotated[int, about("Their bytes, with all that they have called.")] = 0
+    largest_key: Annotated[str | None, about("The instance that takes the most bytes. Null if there is none.")] = None
+    largest_size: Annotated[int, about("The bytes of that instance.")] = 0
+    is_paused: Annotated[bool, about("If true, the process gives no jobs to workers, and its timers wait.")] = False
+    stopped_count: Annotated[int, about("The instances that the engine has stopped at a limit.")] = 0
+    paged_size: Annotated[int, about("The part of `size` that is on disk.")] = 0
 
 
 class MessageUse(msgspec.Struct):
     """The kept messages with one name. `paged_size` is the part on disk."""
 
-    name: str
-    count: int = 0
-    size: int = 0
-    paged_size: int = 0
+    name: Annotated[str, about("What the messages were published as.")]
+    count: Annotated[int, about("How many of them are kept.")] = 0
+    size: Annotated[int, about("Their bytes together.")] = 0
+    paged_size: Annotated[int, about("The part of `size` that is on disk.")] = 0
 
 
 class ResourceUse(msgspec.Struct):
     """What takes the memory and disk of one node in each of `cell_count` cells, in bytes, with the largest first."""
 
-    memory_size: int
-    memory_limit: int | None
-    processes: list[ProcessUse]
-    messages: list[MessageUse]
-    unreceived_size: int
-    version_count: int
-    models_size: int
-    disk_free_size: int
-    disk_sizes: dict[str, int]
-    document_count: int = 0
-    documents_size: int = 0
+    memory_size: Annotated[int, about("The bytes of memory that are in use.")]
+    memory_limit: Annotated[int | None, about("The bytes at which the memory counts as full. Null without a limit.")]
+    processes: Annotated[
+        list[ProcessUse], about("The largest processes, and all that are paused or have stopped instances.")
+    ]
+    messages: Annotated[list[MessageUse], about("The names whose kept messages take the most bytes.")]
+    unreceived_size: Annotated[
+        int, about("The bytes of messages that no instance has received, for `message_megabytes`.")
+    ]
+    version_count: Annotated[int, about("How many versions of models are deployed.")]
+    models_size: Annotated[int, about("The estimated bytes that those versions take.")]
+    disk_free_size: Annotated[int, about("The bytes that are left on the disk.")]
+    disk_sizes: Annotated[dict[str, int], about("The bytes in the data folder, by the kind of file.")]
+    document_count: Annotated[int, about("How many documents the cluster keeps.")] = 0
+    documents_size: Annotated[int, about("The bytes of those documents.")] = 0
     cell_count: Annotated[int, about("Engines before 1.8.0 leave it out, and have one cell.", since="1.8.0")] = 1
     idempotency_key_count: Annotated[int, about("The keys of the last day's starts.", since="1.9.0")] = 0
     idempotency_key_room: Annotated[int, about("About how many more fit on the fullest disk.", since="1.9.0")] = 0

@@ -15,9 +15,9 @@ _OTHER_NOTICES: Final = "other", "", "There are more differences than can be lis
 class MigrationObstacle(TypedDict):
     """Why some instances cannot migrate, and one of them."""
 
-    reason: str
-    count: int
-    instance_key: str
+    reason: Annotated[str, about("Why they cannot migrate, for people.")]
+    count: Annotated[int, about("How many of the checked instances have this obstacle.")]
+    instance_key: Annotated[str, about("One of those instances, as an example.")]
 
 
 class MigrationNotice(TypedDict):
@@ -26,20 +26,20 @@ class MigrationNotice(TypedDict):
     kind: Annotated[
         str, about("`timer`, `message`, `signal`, `job_type`, `called_process`, `compensation`, `join` or `other`.")
     ]
-    element_id: str
-    message: str
+    element_id: Annotated[str, about("The element at which they would differ.")]
+    message: Annotated[str, about("How they would differ, for people.")]
     can_renew: Annotated[bool, about("The difference ends if the action's `renew` has this `element_id`.")]
-    count: int
-    instance_key: str
+    count: Annotated[int, about("How many of the checked instances this concerns.")]
+    instance_key: Annotated[str, about("One of those instances, as an example.")]
 
 
 class MigrationPreview(TypedDict):
     """The running instances of other versions, including called ones. A deployment's preview assumes no mappings."""
 
-    checked_count: int
-    migratable_count: int
+    checked_count: Annotated[int, about("How many running instances were examined.")]
+    migratable_count: Annotated[int, about("How many of the examined instances can migrate.")]
     is_complete: Annotated[bool, about("False if not all instances could be checked in time.")]
-    obstacles: list[MigrationObstacle]
+    obstacles: Annotated[list[MigrationObstacle], about("Why the others cannot.")]
     notices: NotRequired[Annotated[list[MigrationNotice], about("Engines before 1.8.0 do not look for these.")]]
 
 

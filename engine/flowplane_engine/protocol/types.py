@@ -83,10 +83,10 @@ class PageQuery(Input, kw_only=True):
 class Page(TypedDict, Generic[_Item]):
     """One page of a list."""
 
-    items: list[_Item]
-    next_cursor: str | None
-    total: int
-    is_total_exact: bool
+    items: Annotated[list[_Item], about("The entries of this page.")]
+    next_cursor: Annotated[str | None, about("Send it as `cursor` to get the next page. Null on the last page.")]
+    total: Annotated[int, about("How many entries match on all pages. Counting may stop early.")]
+    is_total_exact: Annotated[bool, about("False if counting has stopped, so that more than `total` match.")]
 
 
 class Tagged(TypedDict):
@@ -106,7 +106,9 @@ class Attributed(TypedDict):
 class Pausable(Tagged, Attributed):
     """A setting that connects the cluster with the outside."""
 
-    is_paused: NotRequired[bool]
+    is_paused: NotRequired[
+        Annotated[bool, about("If true, it exchanges nothing with the outside until it is resumed.")]
+    ]
 
 
 class Gap(TypedDict):
@@ -114,16 +116,18 @@ class Gap(TypedDict):
 
     kind: Annotated[str, about("`history`, or `events` for outside events.")]
     since_at: Annotated[datetime | None, about("Null if nothing earlier is known.")]
-    until_at: datetime
+    until_at: Annotated[datetime, about("When the period without data ends.")]
 
 
 class Freshness(TypedDict):
     """How far the view has read the log."""
 
-    state: str
-    as_of: datetime | None
-    age_ms: int | None
-    gaps: NotRequired[list[Gap]]
+    state: Annotated[str, about("`current`, `behind`, `rebuilding`, `no_space`, or `partial` if a cell is missing.")]
+    as_of: Annotated[
+        datetime | None, about("The time up to which the view has read the log. Null if that is not known.")
+    ]
+    age_ms: Annotated[int | None, about("How long ago `as_of` was. Null if that is not known.")]
+    gaps: NotRequired[Annotated[list[Gap], about("The periods of which the view lacks data, if there are any.")]]
     missing_cells: NotRequired[
         Annotated[list[int], about("The cells that have not answered. Lists and counts lack their instances.")]
     ]

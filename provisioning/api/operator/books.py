@@ -39,14 +39,14 @@ from tenants.roles import OperatorRole
 class CurrencyTotalsSchema(ResponseSchema):
     """The opening balance, plus what was invoiced, less the four other sums, is the closing balance."""
 
-    currency = serializers.CharField()
-    opening_balance = serializers.IntegerField()
-    invoiced = serializers.IntegerField()
-    credited = serializers.IntegerField()
+    currency = serializers.CharField(help_text="The ISO 4217 code of the amounts' currency.")
+    opening_balance = serializers.IntegerField(help_text="What all buyers owed when the month began.")
+    invoiced = serializers.IntegerField(help_text="The totals of the invoices that were issued in the month.")
+    credited = serializers.IntegerField(help_text="The totals of the credit notes that were issued in the month.")
     paid = serializers.IntegerField(help_text="By card or bank transfer, less what has gone back.")
-    allocated = serializers.IntegerField()
-    written_off = serializers.IntegerField()
-    closing_balance = serializers.IntegerField()
+    allocated = serializers.IntegerField(help_text="What was settled by allocating it to cost centres.")
+    written_off = serializers.IntegerField(help_text="The debts that the seller has given up.")
+    closing_balance = serializers.IntegerField(help_text="What all buyers owed when the month ended.")
 
 
 class TaxTotalsSchema(ResponseSchema):
@@ -54,48 +54,69 @@ class TaxTotalsSchema(ResponseSchema):
 
     month = serializers.CharField(help_text="The month of the usage.")
     tax_category = serializers.CharField(help_text="The code of EN 16931, such as `S` or `AE`.")
-    tax_percent = serializers.DecimalField(max_digits=5, decimal_places=2)
+    tax_percent = serializers.DecimalField(
+        max_digits=5, decimal_places=2, help_text="The rate of VAT in percent, such as `19.00`."
+    )
     country = serializers.CharField(help_text="The buyer's.")
     vat_id = serializers.CharField(help_text="The buyer's. Empty without reverse charge.")
-    currency = serializers.CharField()
-    net = serializers.IntegerField()
-    tax = serializers.IntegerField()
-    tax_currency = serializers.CharField()
+    currency = serializers.CharField(help_text="The ISO 4217 code of the currency of `net` and `tax`.")
+    net = serializers.IntegerField(help_text="The sales without tax.")
+    tax = serializers.IntegerField(help_text="The VAT on `net`.")
+    tax_currency = serializers.CharField(help_text="The ISO 4217 code of the currency of `converted_tax`.")
     converted_tax = serializers.IntegerField(help_text="The tax in `tax_currency`, in which the seller owes it.")
 
 
 class JournalSchema(ResponseSchema):
     """The sums of what was issued and paid in a month. Amounts are in their currency's minor unit."""
 
-    month = serializers.CharField()
-    totals = CurrencyTotalsSchema(many=True)
-    taxes = TaxTotalsSchema(many=True)
+    month = serializers.CharField(help_text="The calendar month, such as `2026-11`.")
+    totals = CurrencyTotalsSchema(many=True, help_text="The sums and balances in each currency.")
+    taxes = TaxTotalsSchema(many=True, help_text="The sums for a VAT return.")
 
 
 class JournalEntrySchema(ResponseSchema):
     """A document, or a payment for an invoice. Amounts are in the currency's minor unit."""
 
-    id = serializers.CharField()
-    day = serializers.DateField()
+    id = serializers.CharField(help_text="A document's number. For a payment, it begins with `PAY-`.")
+    day = serializers.DateField(
+        help_text="The date on which the document was issued or the payment was posted, in UTC."
+    )
     kind = serializers.CharField(
         help_text="`invoice`, `credit_note`, `payment`, `refund`, `dispute`, `reversal` or `move`."
     )
-    invoice_id = serializers.UUIDField(source="document.pk")
-    number = serializers.CharField(source="document.number")
+    invoice_id = serializers.UUIDField(
+        source="document.pk", help_text="The document itself, or the invoice that a payment is for."
+    )
+    number = serializers.CharField(source="document.number", help_text="The number that is printed on that document.")
     corrects = serializers.CharField(help_text="The number of the invoice that a document credits or replaces.")
     month = serializers.CharField(source="document.period", help_text="The month of the usage.")
-    organization_id = serializers.UUIDField(source="document.organization_id")
-    buyer = InvoicePartyShape(source="document.buyer")
-    currency = serializers.CharField(source="document.currency")
+    organization_id = serializers.UUIDField(
+        source="document.organization_id", help_text="The organization that is the buyer."
+    )
+    buyer = InvoicePartyShape(
+        source="document.buyer", help_text="The organization's billing details, as the document states them."
+    )
+    currency = serializers.CharField(
+        source="document.currency", help_text="The ISO 4217 code of the currency of `amount`, `net` and `tax`."
+    )
     amount = serializers.IntegerField(help_text="What it adds to the buyer's debt. A credit or a payment is negative.")
     net = serializers.IntegerField(help_text="0 in a payment, as the tax is.")
-    tax = serializers.IntegerField()
-    tax_category = serializers.CharField(source="document.tax_category")
-    tax_percent = serializers.DecimalField(source="document.tax_percent", max_digits=5, decimal_places=2)
-    tax_currency = serializers.CharField()
-    converted_tax = serializers.IntegerField()
+    tax = serializers.IntegerField(help_text="The VAT on `net`. It is negative in a credit note.")
+    tax_category = serializers.CharField(
+        source="document.tax_category", help_text="The code of EN 16931, such as `S` or `AE`."
+    )
+    tax_percent = serializers.DecimalField(
+        source="document.tax_percent",
+        max_digits=5,
+        decimal_places=2,
+        help_text="The rate of VAT in percent, such as `19.00`.",
+    )
+    tax_currency = serializers.CharField(help_text="The currency in which the seller owes the tax. Empty in a payment.")
+    converted_tax = serializers.IntegerField(help_text="The tax in `tax_currency`.")
     method = serializers.CharField(help_text="A payment's method. Empty in a document.")
-    reference = serializers.CharField()
+    reference = serializers.CharField(
+        help_text="The buyer's reference in a document, and the payment's own in a payment."
+    )
     provider_id = serializers.CharField(help_text="A payment's ID at Stripe.")
 
 

@@ -29,41 +29,61 @@ from tenants.api.strict import accepts
 class NoticeChangeBody(StrictSerializer):
     """The fields to change."""
 
-    kind = serializers.ChoiceField([kind.value for kind in NoticeKind], required=False)
-    text = serializers.CharField(max_length=MAX_TEXT_LENGTH, required=False)
-    regions = serializers.ListField(child=serializers.SlugField(max_length=32), required=False)
-    starts_at = serializers.DateTimeField(required=False, allow_null=True)
-    ends_at = serializers.DateTimeField(required=False, allow_null=True)
+    kind = serializers.ChoiceField(
+        [kind.value for kind in NoticeKind],
+        required=False,
+        help_text="What the notice announces, from mere information to an outage.",
+    )
+    text = serializers.CharField(
+        max_length=MAX_TEXT_LENGTH, required=False, help_text="What to announce, as plain text."
+    )
+    regions = serializers.ListField(
+        child=serializers.SlugField(max_length=32),
+        required=False,
+        help_text="The `slug` of each affected region. Empty: it concerns all organizations.",
+    )
+    starts_at = serializers.DateTimeField(
+        required=False,
+        allow_null=True,
+        help_text="Until this time, the notice is `scheduled`. Null lets it apply at once.",
+    )
+    ends_at = serializers.DateTimeField(
+        required=False, allow_null=True, help_text="From this time on, the notice is `ended`. Null sets no end."
+    )
 
 
 class NoticeDraftBody(NoticeChangeBody):
     """A new notice. Without regions, it concerns all organizations."""
 
-    text = serializers.CharField(max_length=MAX_TEXT_LENGTH)
+    text = serializers.CharField(max_length=MAX_TEXT_LENGTH, help_text="What to announce, as plain text.")
 
 
 class NoticeMailBody(StrictSerializer):
     """Whether the affected organizations' owners and admins are mailed."""
 
-    sends_mail = serializers.BooleanField(default=True)
+    sends_mail = serializers.BooleanField(
+        default=True, help_text="Whether the owners and admins of the affected organizations get a mail."
+    )
 
 
 class NoticeCorrectionBody(StrictSerializer):
     """An update's text."""
 
-    text = serializers.CharField(max_length=MAX_UPDATE_LENGTH)
+    text = serializers.CharField(max_length=MAX_UPDATE_LENGTH, help_text="The news, as plain text.")
 
 
 class NoticeUpdateBody(NoticeCorrectionBody, NoticeMailBody):
     """News about a published notice."""
 
-    ends_notice = serializers.BooleanField(default=False)
+    ends_notice = serializers.BooleanField(
+        default=False, help_text="If true, this is the last update, and the notice is over."
+    )
 
 
 class NoticeResultSchema(serializers.Serializer[Any]):
     """A notice after a change, or as it would be."""
 
-    notice = NoticeSchema()
+    notice = NoticeSchema(help_text="The notice with the change applied.")
     organizations = serializers.IntegerField(help_text="How many the notice concerns.")
     recipients = serializers.IntegerField(help_text="How many people get a mail about this change.")
 

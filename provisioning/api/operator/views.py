@@ -71,9 +71,12 @@ def read_routes(
 def _build_field(argument: ActionArgument) -> serializers.CharField | serializers.ListField:
     if argument.is_list:
         return serializers.ListField(
-            child=serializers.CharField(), max_length=100, required=argument is not TOGETHER_WITH
+            child=serializers.CharField(),
+            max_length=100,
+            required=argument is not TOGETHER_WITH,
+            help_text=argument.description,
         )
-    return serializers.CharField()
+    return serializers.CharField(help_text=argument.description)
 
 
 def action_route(action: OperatorAction) -> URLPattern:

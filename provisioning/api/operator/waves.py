@@ -35,7 +35,7 @@ def _number(name: str) -> serializers.IntegerField:
 class FleetUpgradeBody(ReasonBody):
     """The release, and how fast it reaches the fleet."""
 
-    release = serializers.CharField()
+    release = serializers.CharField(help_text="The engine release to which the clusters are upgraded.")
     from_release = serializers.CharField(required=False, help_text="Only the clusters on this release.")
     is_urgent = serializers.BooleanField(required=False, help_text=URGENT_HELP)
     notice_days = _number("notice_days")
@@ -46,50 +46,60 @@ class FleetUpgradeBody(ReasonBody):
 class WaveShape(serializers.Serializer[Any]):
     """One wave. Number 0 is the rehearsal."""
 
-    number = serializers.IntegerField()
-    title = serializers.CharField()
+    number = serializers.IntegerField(help_text="The wave's place in the order. 0 is the rehearsal.")
+    title = serializers.CharField(help_text="Which clusters the wave has, for people.")
     counts = serializers.DictField(child=serializers.IntegerField(), help_text="Its members, by status.")
 
 
 class FleetUpgradeSchema(ResponseSchema):
     """A release on its way to the fleet. A rollback takes clusters away from its release."""
 
-    id = serializers.UUIDField()
-    release = serializers.CharField(source="release_id")
-    from_release = serializers.CharField(allow_blank=True)
-    is_rollback = serializers.BooleanField()
-    reason = serializers.CharField()
-    is_urgent = serializers.BooleanField()
-    notice_days = serializers.IntegerField()
-    observe_minutes = serializers.IntegerField(allow_null=True)
-    max_parallel = serializers.IntegerField()
+    id = serializers.UUIDField(help_text="Identifies it in routes, and as `upgrade_id` in its members.")
+    release = serializers.CharField(
+        source="release_id", help_text="The engine release that clusters get, or that a rollback takes them away from."
+    )
+    from_release = serializers.CharField(
+        allow_blank=True, help_text="Only clusters on this release take part. Empty: all that have a path."
+    )
+    is_rollback = serializers.BooleanField(help_text="If true, it takes clusters away from `release`.")
+    reason = serializers.CharField(help_text="Why it was started.")
+    is_urgent = serializers.BooleanField(help_text="If true, it waits for no notice period or maintenance window.")
+    notice_days = serializers.IntegerField(help_text="The days from the teams’ first mail to the first upgrade.")
+    observe_minutes = serializers.IntegerField(
+        allow_null=True, help_text="How long each cluster must run well. Null if that depends on the wave."
+    )
+    max_parallel = serializers.IntegerField(help_text="How many upgrades run at a time in each region.")
     state = serializers.CharField(help_text=f"One of: {', '.join(FleetState)}.")
-    wave = serializers.IntegerField()
-    waves = WaveShape(many=True)
-    stop_reason = serializers.CharField(allow_blank=True)
-    waits_for = serializers.CharField(allow_blank=True)
-    created_at = serializers.DateTimeField()
+    wave = serializers.IntegerField(help_text="The `number` of the wave that it has reached.")
+    waves = WaveShape(many=True, help_text="All waves in their order, with their members' counts.")
+    stop_reason = serializers.CharField(allow_blank=True, help_text="Why it has stopped, for people. Otherwise empty.")
+    waits_for = serializers.CharField(
+        allow_blank=True, help_text="What keeps the wave from ending, other than time. Usually empty."
+    )
+    created_at = serializers.DateTimeField(help_text="When the fleet upgrade was started.")
 
 
 class FleetResultSchema(ResponseSchema):
     """The fleet upgrade after the request. A dry run saves none of it."""
 
-    upgrade = FleetUpgradeSchema()
+    upgrade = FleetUpgradeSchema(help_text="The fleet upgrade with the request applied.")
     notes = serializers.ListField(child=serializers.CharField(), help_text="What else it does, and what it leaves out.")
 
 
 class WaveMemberSchema(ResponseSchema):
     """A cluster's place in a fleet upgrade."""
 
-    id = serializers.UUIDField()
-    upgrade_id = serializers.UUIDField()
-    cluster_id = serializers.UUIDField()
-    wave = serializers.IntegerField()
-    from_release = serializers.CharField(source="source")
-    to_release = serializers.CharField(source="target")
+    id = serializers.UUIDField(help_text="Identifies this entry. A cluster whose backup is rehearsed has two.")
+    upgrade_id = serializers.UUIDField(help_text="The fleet upgrade to which the entry belongs.")
+    cluster_id = serializers.UUIDField(help_text="The cluster that is upgraded or rehearsed.")
+    wave = serializers.IntegerField(help_text="The `number` of the cluster's wave. 0 is the rehearsal.")
+    from_release = serializers.CharField(source="source", help_text="The engine release that the cluster leaves.")
+    to_release = serializers.CharField(source="target", help_text="The engine release that the cluster gets.")
     status = serializers.CharField(help_text=f"One of: {', '.join(MemberStatus)}.")
-    detail = serializers.CharField(allow_blank=True)
-    operation_id = serializers.UUIDField(allow_null=True)
+    detail = serializers.CharField(allow_blank=True, help_text="Why it has this status, for people. It may be empty.")
+    operation_id = serializers.UUIDField(
+        allow_null=True, help_text="The operation of its upgrade or rehearsal. Null until that has started."
+    )
 
     @staticmethod
     def read_operation_id(row: Any) -> Any:

@@ -30,8 +30,8 @@ class PricedCatalogue(NamedTuple):
 class RegionSchema(ResponseSchema):
     """A region that currently accepts new clusters."""
 
-    slug = serializers.CharField()
-    name = serializers.CharField()
+    slug = serializers.CharField(help_text="The region's permanent id, which requests send as `region`.")
+    name = serializers.CharField(help_text="What the console calls the region.")
     labels = serializers.ListField(
         child=serializers.CharField(), help_text="The region's properties, such as country=de."
     )
@@ -67,20 +67,24 @@ class _OfferedSize(NamedTuple):
 class PlanTypeSchema(ResponseSchema):
     """A cluster size: its layout and resources. Memory and disk are in MiB."""
 
-    slug = serializers.CharField(source="row.slug")
-    name = serializers.CharField(source="row.name")
-    brokers = serializers.IntegerField(source="row.nodes")
+    slug = serializers.CharField(
+        source="row.slug", help_text="The size's permanent id, which requests send as `plan_type`."
+    )
+    name = serializers.CharField(source="row.name", help_text="What the console calls the size.")
+    brokers = serializers.IntegerField(source="row.nodes", help_text="How many nodes a cluster of this size has.")
     partitions = serializers.IntegerField(
         source="row.partitions", help_text="A resize can add partitions, but not remove any."
     )
-    replication_factor = serializers.IntegerField(source="row.replication_factor")
+    replication_factor = serializers.IntegerField(
+        source="row.replication_factor", help_text="How many copies of each partition's log are kept."
+    )
     cells = serializers.IntegerField(
         source="row.cells",
         help_text="Nodes and partitions are divided equally among the cells. "
         "Messages scale only in a cluster that was created with its cells.",
     )
-    memory_mib = serializers.IntegerField(source="row.memory_mib")
-    disk_mib = serializers.IntegerField(source="row.disk_mib")
+    memory_mib = serializers.IntegerField(source="row.memory_mib", help_text="The memory of each node, in MiB.")
+    disk_mib = serializers.IntegerField(source="row.disk_mib", help_text="The disk of each node, in MiB.")
     cpu_millis = serializers.IntegerField(source="row.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")
     estimated_instances = serializers.IntegerField(
         source="row.estimated_instances",
@@ -96,16 +100,16 @@ class PlanTypeSchema(ResponseSchema):
         help_text="What a new cluster adds to a month of 730 hours, in the currency’s minor unit and without tax. "
         "Null without prices, or if the caller has neither `clusters:write` nor `billing:read`.",
     )
-    currency = serializers.CharField(allow_null=True)
+    currency = serializers.CharField(allow_null=True, help_text="The ISO 4217 code of the currency of `monthly_price`.")
     exceeds_limit = serializers.BooleanField(help_text="Whether the plan has too little memory or disk left for it.")
 
 
 class ReleaseSchema(ResponseSchema):
     """An engine release."""
 
-    version = serializers.CharField()
-    licence = serializers.CharField()
-    licence_allows = serializers.CharField()
+    version = serializers.CharField(help_text="The release's number, which requests send as `release`.")
+    licence = serializers.CharField(help_text="The terms under which the engine may be used, such as `apache-2.0`.")
+    licence_allows = serializers.CharField(help_text="What those terms permit, for people.")
     upgrades_from = serializers.ListField(
         child=serializers.CharField(), help_text="The releases that can be upgraded to this one."
     )
@@ -127,10 +131,12 @@ class ReleaseSchema(ResponseSchema):
 class ChannelSchema(ResponseSchema):
     """A line of releases."""
 
-    slug = serializers.CharField()
-    name = serializers.CharField()
-    default_release = serializers.CharField(source="default_release_id")
-    releases = ReleaseSchema(many=True)
+    slug = serializers.CharField(help_text="The channel's permanent id, which requests send as `channel`.")
+    name = serializers.CharField(help_text="What the console calls the channel.")
+    default_release = serializers.CharField(
+        source="default_release_id", help_text="The release that a new cluster gets unless its request names one."
+    )
+    releases = ReleaseSchema(many=True, help_text="The channel's engine releases, the oldest first.")
 
     @staticmethod
     def read_releases(channel: Channel) -> list[dict[str, Any]]:
@@ -141,10 +147,15 @@ class ChannelSchema(ResponseSchema):
 class CatalogueSchema(ResponseSchema):
     """The options available for a new cluster."""
 
-    regions = RegionSchema(source="options.regions", many=True)
-    plan_types = PlanTypeSchema(many=True)
-    channels = ChannelSchema(source="options.channels", many=True)
-    stages = serializers.ListField(child=serializers.ChoiceField(choices=[item.value for item in Stage]))
+    regions = RegionSchema(source="options.regions", many=True, help_text="Where a new cluster can run.")
+    plan_types = PlanTypeSchema(many=True, help_text="The sizes, with their prices.")
+    channels = ChannelSchema(
+        source="options.channels", many=True, help_text="The series of engine releases that a cluster can follow."
+    )
+    stages = serializers.ListField(
+        child=serializers.ChoiceField(choices=[item.value for item in Stage]),
+        help_text="The values of a cluster's `stage`, which says what the cluster is for.",
+    )
 
     @staticmethod
     def read_stages(catalogue: PricedCatalogue) -> list[Stage]:

@@ -22,23 +22,32 @@ class ClosureBody(StrictSerializer):
 class ClosurePreviewSchema(ResponseSchema):
     """What a closure would do."""
 
-    notes = serializers.ListField(child=serializers.CharField())
+    notes = serializers.ListField(
+        child=serializers.CharField(), help_text="What the closure would do, in sentences for people."
+    )
 
 
 class ClosureSchema(ResponseSchema):
     """A closure's progress, and when it is completed its report."""
 
-    id = serializers.UUIDField()
+    id = serializers.UUIDField(help_text="Identifies the closure. Whoever knows it can read the report.")
     kind = serializers.CharField(help_text="`organization` or `account`.")
     subject_id = serializers.UUIDField(help_text="The id of the organization or the user.")
     state = serializers.CharField(help_text="`scheduled`, `deleting`, `settling` or `completed`.")
-    is_by_operator = serializers.BooleanField()
-    created_at = serializers.DateTimeField()
-    undo_until = serializers.DateTimeField()
-    completed_at = serializers.DateTimeField(allow_null=True)
-    waits_for = serializers.CharField(allow_blank=True)
-    removed = serializers.ListField(child=serializers.CharField())
-    kept = serializers.ListField(child=serializers.CharField())
+    is_by_operator = serializers.BooleanField(
+        help_text="If true, an operator has requested it, and the customer cannot undo it."
+    )
+    created_at = serializers.DateTimeField(help_text="When the closure was requested.")
+    undo_until = serializers.DateTimeField(help_text="Until this time, the closure can be undone.")
+    completed_at = serializers.DateTimeField(allow_null=True, help_text="When everything was done. Null until then.")
+    waits_for = serializers.CharField(allow_blank=True, help_text="What it is waiting for, for people. Usually empty.")
+    removed = serializers.ListField(
+        child=serializers.CharField(), help_text="What was deleted, in sentences with counts and without names."
+    )
+    kept = serializers.ListField(
+        child=serializers.CharField(),
+        help_text="What Flowplane still keeps, in sentences with counts and without names.",
+    )
     report_url = serializers.CharField(help_text="Needs no sign-in. With `Accept: application/json` it returns this.")
 
     @staticmethod

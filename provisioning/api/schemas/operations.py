@@ -33,28 +33,37 @@ class ChangesField(serializers.DictField):
 class OperationActorSchema(ResponseSchema):
     """The actor that requested the operation."""
 
-    kind = serializers.ChoiceField(source="actor_kind", choices=[item.value for item in PrincipalKind])
-    label = serializers.CharField(source="actor_label")  # type: ignore[assignment]  # a field of that name, not the field's label
+    kind = serializers.ChoiceField(
+        source="actor_kind",
+        choices=[item.value for item in PrincipalKind],
+        help_text="Whether a person, a credential, an operator or Flowplane itself has acted.",
+    )
+    label = serializers.CharField(source="actor_label", help_text="The actor's address or name, for people.")  # type: ignore[assignment]  # a field of that name, not the field's label
 
 
 class OperationErrorSchema(ResponseSchema):
     """The error that failed the operation, or the last error of its current step."""
 
-    code = serializers.CharField(source="error_code")
-    message = serializers.CharField(source="error_message")
+    code = serializers.CharField(source="error_code", help_text="What is wrong, as a stable word for programs.")
+    message = serializers.CharField(source="error_message", help_text="What is wrong and what to do, for people.")
 
 
 class StepSchema(ResponseSchema):
     """One step of an operation."""
 
-    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
-    title = serializers.CharField()
-    state = serializers.ChoiceField(choices=[item.value for item in StepState])
-    waits_for = serializers.CharField(allow_blank=True)
-    started_at = serializers.DateTimeField(allow_null=True)
-    finished_at = serializers.DateTimeField(allow_null=True)
-    seconds = SecondsField(allow_null=True)
-    attempts = serializers.IntegerField()
+    kind = serializers.ChoiceField(
+        choices=[item.value for item in StepKind], help_text="What the step does, for programs."
+    )
+    title = serializers.CharField(help_text="What the step does, for people.")
+    state = serializers.ChoiceField(
+        choices=[item.value for item in StepState],
+        help_text="How far the step is. A step that was not needed is skipped.",
+    )
+    waits_for = serializers.CharField(allow_blank=True, help_text="What it is waiting for, for people. Usually empty.")
+    started_at = serializers.DateTimeField(allow_null=True, help_text="When the step began. Null if it has not.")
+    finished_at = serializers.DateTimeField(allow_null=True, help_text="When the step ended. Null if it has not.")
+    seconds = SecondsField(allow_null=True, help_text="How long the step has taken so far. Null if it has not begun.")
+    attempts = serializers.IntegerField(help_text="How often Flowplane has acted for this step.")
 
 
 class ReceiptSchema(serializers.Serializer[Any]):
@@ -80,37 +89,59 @@ class ReceiptSchema(serializers.Serializer[Any]):
 class OperationSchema(ResponseSchema):
     """An accepted change and its progress."""
 
-    id = serializers.UUIDField()
-    cluster_id = serializers.UUIDField()
+    id = serializers.UUIDField(help_text="Identifies the operation in the routes that follow, cancel or retry it.")
+    cluster_id = serializers.UUIDField(help_text="The cluster that the operation changes.")
     drill_of = serializers.UUIDField(
         allow_null=True,
         help_text="For a restore test, the backup being tested. `cluster_id` is then the temporary copy.",
     )
-    kind = serializers.ChoiceField(choices=[item.value for item in OperationKind])
+    kind = serializers.ChoiceField(
+        choices=[item.value for item in OperationKind],
+        help_text="What was requested. The manual's reference describes each kind.",
+    )
     changes = ChangesField()
-    receipt = ReceiptSchema(allow_null=True)
-    state = serializers.ChoiceField(choices=[item.value for item in OperationState])
+    receipt = ReceiptSchema(
+        allow_null=True, help_text="A deletion's report of what is removed and kept. Null for other operations."
+    )
+    state = serializers.ChoiceField(
+        choices=[item.value for item in OperationState],
+        help_text="Whether the operation is still open, or how it has ended.",
+    )
     is_settled = serializers.BooleanField(
         help_text="Stop waiting: it has ended, or it is a deletion that only waits for its undo window to close."
     )
-    verdict = serializers.ChoiceField(choices=[item.value for item in Verdict], allow_null=True)
-    percent = serializers.IntegerField(min_value=0, max_value=100)
-    waits_for = serializers.CharField(allow_blank=True)
-    spec_generation = serializers.IntegerField()
-    actor = OperationActorSchema(source="*")
-    created_at = serializers.DateTimeField()
-    started_at = serializers.DateTimeField(allow_null=True)
-    finished_at = serializers.DateTimeField(allow_null=True)
+    verdict = serializers.ChoiceField(
+        choices=[item.value for item in Verdict],
+        allow_null=True,
+        help_text="Whether an open or failed operation goes well, or who must act. Otherwise null.",
+    )
+    percent = serializers.IntegerField(
+        min_value=0, max_value=100, help_text="An estimate of the progress, from the usual durations of its steps."
+    )
+    waits_for = serializers.CharField(allow_blank=True, help_text="What it is waiting for, for people. Usually empty.")
+    spec_generation = serializers.IntegerField(
+        help_text="The cluster's `spec_generation` that this operation works towards."
+    )
+    actor = OperationActorSchema(source="*", help_text="Who has requested the operation.")
+    created_at = serializers.DateTimeField(help_text="When Flowplane accepted the request.")
+    started_at = serializers.DateTimeField(
+        allow_null=True, help_text="When the work began. Null while the operation is queued."
+    )
+    finished_at = serializers.DateTimeField(
+        allow_null=True, help_text="When the operation ended. Null while it is open."
+    )
     deadline_at = serializers.DateTimeField(
         allow_null=True,
         help_text="When the current step must end. The operation then fails, or alerts if it cannot be undone.",
     )
-    error = OperationErrorSchema(allow_null=True)
-    steps = StepSchema(many=True)
-    can_cancel = serializers.BooleanField()
-    can_retry = serializers.BooleanField()
+    error = OperationErrorSchema(
+        allow_null=True, help_text="Why it has failed, or the last error of its current step. Null without one."
+    )
+    steps = StepSchema(many=True, help_text="What the operation does, in order, with each step's progress.")
+    can_cancel = serializers.BooleanField(help_text="Whether Flowplane would accept a request to cancel it now.")
+    can_retry = serializers.BooleanField(help_text="Whether Flowplane would accept a request to retry it now.")
     can_force = serializers.BooleanField(help_text="True for a stuck or failed deletion that can be forced.")
-    attempts = serializers.IntegerField()
+    attempts = serializers.IntegerField(help_text="1 at first. A retry raises it.")
 
     @staticmethod
     def read_error(detail: OperationDetail) -> dict[str, Any] | None:
@@ -133,16 +164,22 @@ class OperationSchema(ResponseSchema):
 class ForeseenStepSchema(serializers.Serializer[Any]):
     """A step that the change is expected to take."""
 
-    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
-    title = serializers.CharField()
+    kind = serializers.ChoiceField(
+        choices=[item.value for item in StepKind], help_text="What the step does, for programs."
+    )
+    title = serializers.CharField(help_text="What the step does, for people.")
 
 
 class CostSchema(ResponseSchema):
     """What a cluster adds to a month of 730 hours, in the currency's minor unit and without tax."""
 
-    currency = serializers.CharField(source="prices.currency")
-    monthly_before = serializers.IntegerField(source="before")
-    monthly_after = serializers.IntegerField(source="after")
+    currency = serializers.CharField(source="prices.currency", help_text="The ISO 4217 code of the amounts' currency.")
+    monthly_before = serializers.IntegerField(
+        source="before", help_text="What the cluster adds to a month without the change."
+    )
+    monthly_after = serializers.IntegerField(
+        source="after", help_text="What the cluster adds to a month with the change."
+    )
     monthly_highest = serializers.IntegerField(
         source="highest", allow_null=True, help_text="Once it has grown to its ceilings. Null if it has none."
     )
@@ -155,7 +192,7 @@ class CostSchema(ResponseSchema):
 class PreviewSchema(ResponseSchema):
     """A preview of a change, returned for `?dry_run=true`."""
 
-    steps = ForeseenStepSchema(many=True)
+    steps = ForeseenStepSchema(many=True, help_text="What the operation is expected to do, in order.")
     changes = ChangesField()
     reversible = serializers.BooleanField(
         source="is_reversible", help_text="Whether the change can be fully undone after it has completed."

@@ -78,8 +78,8 @@ class ClusterCreation(StrictSerializer):
     channel still has that.
     """
 
-    name = NameField(allow_blank=False)
-    stage = _Stage(max_length=_MAX_TEXT)
+    name = NameField(allow_blank=False, help_text="What your team calls the cluster. You can change it later.")
+    stage = _Stage(max_length=_MAX_TEXT, help_text="What the cluster is for. Access can be limited to stages.")
     region = serializers.CharField(
         max_length=_MAX_TEXT,
         required=False,
@@ -97,7 +97,11 @@ class ClusterCreation(StrictSerializer):
         help_text="Labels that the region must have, such as country=de. A copy also gets its original's.",
     )
     tags = _tags_field("Your own keys and values, for filters and usage exports.")
-    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+    plan_type = serializers.CharField(
+        source="size",
+        max_length=_MAX_TEXT,
+        help_text="The `slug` of the cluster's size, from the catalogue's `plan_types`.",
+    )
     disk_gib = serializers.IntegerField(
         min_value=1,
         max_value=MAX_DISK_GIB,
@@ -106,8 +110,16 @@ class ClusterCreation(StrictSerializer):
     )
     max_disk_gib = _max_disk_field()
     max_size = _max_size_field()
-    channel = serializers.CharField(max_length=_MAX_TEXT)
-    release = serializers.CharField(max_length=_MAX_TEXT, required=False, default="", allow_blank=True)
+    channel = serializers.CharField(
+        max_length=_MAX_TEXT, help_text="The `slug` of the series of engine releases that the cluster follows."
+    )
+    release = serializers.CharField(
+        max_length=_MAX_TEXT,
+        required=False,
+        default="",
+        allow_blank=True,
+        help_text="One of the channel's engine releases. Usually you omit it for the default.",
+    )
     from_backup = serializers.UUIDField(
         required=False,
         default=None,
@@ -146,8 +158,14 @@ class ClusterCreation(StrictSerializer):
 class ClusterChange(StrictSerializer):
     """The cluster settings to change."""
 
-    name = NameField(required=False, allow_blank=False)
-    stage = _Stage(max_length=_MAX_TEXT, required=False)
+    name = NameField(
+        required=False, allow_blank=False, help_text="What your team calls the cluster. Its id and address stay."
+    )
+    stage = _Stage(
+        max_length=_MAX_TEXT,
+        required=False,
+        help_text="What the cluster is for. A change to `dev` needs `clusters:delete`.",
+    )
     tags = _tags_field("Replaces all tags.")
     max_disk_gib = _max_disk_field()
     max_size = _max_size_field()
@@ -175,19 +193,25 @@ class ClusterChange(StrictSerializer):
 class Resize(StrictSerializer):
     """The cluster's new size."""
 
-    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+    plan_type = serializers.CharField(
+        source="size", max_length=_MAX_TEXT, help_text="The `slug` of the new size, from the catalogue's `plan_types`."
+    )
 
 
 class DiskExpansion(StrictSerializer):
     """The new disk of each node."""
 
-    disk_gib = serializers.IntegerField(min_value=1, max_value=MAX_DISK_GIB)
+    disk_gib = serializers.IntegerField(
+        min_value=1,
+        max_value=MAX_DISK_GIB,
+        help_text="Each node’s whole disk afterwards, in GiB. A disk never shrinks.",
+    )
 
 
 class Upgrade(StrictSerializer):
     """The release to upgrade to. It must be one of the cluster's `upgrades`."""
 
-    release = serializers.CharField(max_length=_MAX_TEXT)
+    release = serializers.CharField(max_length=_MAX_TEXT, help_text="One of the cluster's `upgrades`.")
     without_backup = serializers.BooleanField(
         required=False, default=False, help_text="If true, skip the backup before the upgrade."
     )
@@ -196,7 +220,7 @@ class Upgrade(StrictSerializer):
 class Downgrade(StrictSerializer):
     """The release to downgrade to. It must be one of the cluster's `downgrades`."""
 
-    release = serializers.CharField(max_length=_MAX_TEXT)
+    release = serializers.CharField(max_length=_MAX_TEXT, help_text="One of the cluster's `downgrades`.")
     without_backup = serializers.BooleanField(
         required=False, default=False, help_text="If true, skip the backup before the downgrade."
     )
@@ -216,7 +240,9 @@ class NewEngineStart(StrictSerializer):
 class BackupRestore(StrictSerializer):
     """The backup to restore."""
 
-    backup = serializers.UUIDField(source="backup_id")
+    backup = serializers.UUIDField(
+        source="backup_id", help_text="The id of the completed backup whose data the cluster gets."
+    )
 
 
 class TimeRestore(StrictSerializer):
@@ -248,7 +274,7 @@ class ClusterCredentialChange(CredentialChangeBody):
 class CredentialCreation(StrictSerializer):
     """A credential for one cluster."""
 
-    name = NameField(allow_blank=False)
+    name = NameField(allow_blank=False, help_text="Who uses the credential, for people.")
     scopes = _scopes_field("By default all that you may grant. If that is everything, the response has an empty list.")
     has_secret = serializers.BooleanField(default=True, help_text="False for one that will only have trust rules.")
     expires_at = ExpiryField()

@@ -19,7 +19,7 @@ _TAGS = ["view"]
 class AlertMails(StrictSerializer):
     """Whether the caller gets a mail when the cluster needs attention, and when it is well again."""
 
-    is_subscribed = serializers.BooleanField()
+    is_subscribed = serializers.BooleanField(help_text="Whether you get these mails for this cluster.")
 
 
 class AlertMailsView(LiveView):

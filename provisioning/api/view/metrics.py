@@ -31,7 +31,9 @@ from tenants.roles import Permission
 class MetricsTarget(serializers.Serializer[Any]):
     """One cluster, as Prometheus's HTTP service discovery reads it."""
 
-    targets = serializers.ListField(child=serializers.CharField())
+    targets = serializers.ListField(
+        child=serializers.CharField(), help_text="The host of Flowplane's API, which serves the cluster's metrics."
+    )
     labels = serializers.DictField(
         child=serializers.CharField(),
         help_text="`instance` (the cluster's id), `cluster_name`, `stage`, `region`, and `tag_KEY` for each tag. In a "

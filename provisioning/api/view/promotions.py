@@ -25,7 +25,7 @@ _DEPLOY = ROUTES["deploy_models"]
 class NewPromotion(StrictSerializer):
     """Where a version is deployed."""
 
-    target_cluster_id = serializers.UUIDField()
+    target_cluster_id = serializers.UUIDField(help_text="The cluster that gets the version, with all that it calls.")
     preview_id = serializers.CharField(
         max_length=max_length("NewDeployment", "preview_id"),
         default="",
@@ -44,7 +44,9 @@ class Promotion(serializers.Serializer[Any]):
 
     omissions = serializers.ListField(child=serializers.CharField(), help_text="The calls that were not followed.")
     preview = make_response(_DEPLOY, _DEPLOY.dry_run_response)(required=False, help_text="Only of a dry run.")
-    deployment = make_response(_DEPLOY, _DEPLOY.response)(required=False)
+    deployment = make_response(_DEPLOY, _DEPLOY.response)(
+        required=False, help_text="What the target has deployed. A dry run lacks it."
+    )
 
 
 class PromotionView(LiveView):

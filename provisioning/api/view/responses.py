@@ -9,7 +9,9 @@ from rest_framework import serializers
 
 from provisioning.api.view.pages import is_whole_list
 from provisioning.workflows.contract import RESPONSES, Json, ViewRoute
+from tenants.api.base import NEXT_CURSOR_HELP
 
+_FRESHNESS_HELP = "How current and complete the history was when it gave this answer."
 _PLAIN: dict[str | None, Any] = {
     "string": serializers.CharField,
     "date-time": serializers.DateTimeField,
@@ -29,8 +31,8 @@ def make_response(route: ViewRoute, name: str) -> Any:
 
 @cache
 def _make_answer(name: str, has_freshness: bool, is_cut: bool) -> Any:
-    fields = {"view": _make_object("Freshness")()} if has_freshness else {}
-    fields |= {"next_cursor": serializers.CharField(allow_null=True)} if is_cut else {}
+    fields = {"view": _make_object("Freshness")(help_text=_FRESHNESS_HELP)} if has_freshness else {}
+    fields |= {"next_cursor": serializers.CharField(allow_null=True, help_text=NEXT_CURSOR_HELP)} if is_cut else {}
     return type(f"View{name}Answer", (_make_object(name),), fields)
 
 

@@ -28,7 +28,7 @@ _TAGS = ["view"]
 class TaskMails(StrictSerializer):
     """Whether the caller gets a mail when the cluster has new or overdue tasks for them."""
 
-    is_subscribed = serializers.BooleanField()
+    is_subscribed = serializers.BooleanField(help_text="Whether you get these mails for this cluster.")
 
 
 class TaskColleagues(ResponseSchema):

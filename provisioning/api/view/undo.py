@@ -35,28 +35,34 @@ class ChangeUndo(StrictSerializer):
 class RestoredValue(serializers.Serializer[Any]):
     """A field before and after the undo, as JSON text."""
 
-    name = serializers.CharField()
-    before = serializers.CharField(allow_null=True)
-    after = serializers.CharField(allow_null=True)
+    name = serializers.CharField(help_text="The field of the setting that the undo changes.")
+    before = serializers.CharField(allow_null=True, help_text="Its value without the undo. Null if it has none.")
+    after = serializers.CharField(allow_null=True, help_text="Its value with the undo. Null if it has none.")
 
 
 class StayingModel(serializers.Serializer[Any]):
     """A model that the deployment has added, and that its undo leaves deployed."""
 
     kind = serializers.CharField(help_text="`process`, `dmn` or `form`.")
-    id = serializers.CharField()
-    resource_key = serializers.CharField()
+    id = serializers.CharField(help_text="The id that the model has in its file.")
+    resource_key = serializers.CharField(help_text="The key by which you can delete the model's version.")
 
 
 class UndoneChange(serializers.Serializer[Any]):
     """What the undo has changed, or would change."""
 
-    differences = RestoredValue(many=True)
-    warnings = serializers.ListField(child=serializers.CharField())
-    staying_models = StayingModel(many=True)
-    preview_id = serializers.CharField()
+    differences = RestoredValue(many=True, help_text="The values that the undo changes.")
+    warnings = serializers.ListField(
+        child=serializers.CharField(), help_text="What to know before you undo the change, for people."
+    )
+    staying_models = StayingModel(many=True, help_text="What the deployment has added, and the undo leaves deployed.")
+    preview_id = serializers.CharField(
+        help_text="Send it with the real request, so that it does what the dry run has shown."
+    )
     preview = make_response(_DEPLOY, _DEPLOY.dry_run_response)(required=False, help_text="Of a deployment's dry run.")
-    deployment = make_response(_DEPLOY, _DEPLOY.response)(required=False)
+    deployment = make_response(_DEPLOY, _DEPLOY.response)(
+        required=False, help_text="What the undo of a deployment has deployed. A dry run lacks it."
+    )
 
 
 class UndoView(LiveView):

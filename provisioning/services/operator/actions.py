@@ -42,17 +42,28 @@ from tenants.services.closures import find_closure
 
 @dataclass(frozen=True, slots=True)
 class ActionArgument:
-    """What an action needs besides its reason. The site offers the choices, and the service checks the value."""
+    """What an action needs besides its reason. The site offers the choices, and the service checks the value.
+
+    Attributes:
+        description: what the operator API's document says of the field.
+    """
 
     name: str
     label: str
+    description: str
     choices: Callable[[Actor, Any], Sequence[str]]
     is_list: bool = False
 
 
 # The ids of further organizations that an action concerns. They are optional and typed, and no organization's audit
 # trail names the others.
-TOGETHER_WITH = ActionArgument("together_with", "Together with", lambda _actor, _row: (), is_list=True)
+TOGETHER_WITH = ActionArgument(
+    "together_with",
+    "Together with",
+    "The ids of further organizations that the action concerns.",
+    lambda _actor, _row: (),
+    is_list=True,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +147,10 @@ def _is_running(row: Cluster) -> bool:
 
 
 _TARGET = ActionArgument(
-    "region", "Region", lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)]
+    "region",
+    "Region",
+    "The `id` of the region in which the cluster is to run.",
+    lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)],
 )
 _NEW_TOKENS = (
     "Each engine concerned rejects all earlier tokens and sender keys, after a restart if it is older than 1.9.0. "
@@ -235,7 +249,12 @@ ACTIONS = (
         is_relevant=lambda row: not row.closes_at,
         roles=(OperatorRole.FLEET,),
         arguments=(
-            ActionArgument("region", "Region", lambda _actor, row: region_access.list_reservable(row)),
+            ActionArgument(
+                "region",
+                "Region",
+                "The `id` of the region to reserve.",
+                lambda _actor, row: region_access.list_reservable(row),
+            ),
             TOGETHER_WITH,
         ),
     ),
@@ -249,7 +268,12 @@ ACTIONS = (
         is_relevant=region_access.list_reserved,
         roles=(OperatorRole.FLEET,),
         arguments=(
-            ActionArgument("region", "Region", lambda _actor, row: region_access.list_reserved(row)),
+            ActionArgument(
+                "region",
+                "Region",
+                "The `id` of the region whose reservation ends.",
+                lambda _actor, row: region_access.list_reserved(row),
+            ),
             TOGETHER_WITH,
         ),
     ),
@@ -263,7 +287,13 @@ ACTIONS = (
         is_relevant=lambda row: not row.closes_at,
         roles=(OperatorRole.FLEET,),
         arguments=(
-            ActionArgument("regions", "Regions", lambda _actor, row: region_access.list_confinable(row), is_list=True),
+            ActionArgument(
+                "regions",
+                "Regions",
+                "The `id` of each region in which its clusters may run.",
+                lambda _actor, row: region_access.list_confinable(row),
+                is_list=True,
+            ),
         ),
     ),
     OperatorAction(
@@ -306,7 +336,14 @@ ACTIONS = (
         description="The plan’s limits and prices apply at once, so the organization must have agreed to them.",
         is_relevant=lambda row: not row.closes_at,
         roles=(OperatorRole.BILLING,),
-        arguments=(ActionArgument("plan", "Plan", lambda _actor, row: customers.list_other_plans(row)),),
+        arguments=(
+            ActionArgument(
+                "plan",
+                "Plan",
+                "The `slug` of the plan that the organization gets.",
+                lambda _actor, row: customers.list_other_plans(row),
+            ),
+        ),
     ),
     *_list_case_actions(Organization),
     *_list_case_actions(Cluster),
@@ -350,7 +387,14 @@ ACTIONS = (
         "A resize that fails is rolled back.",
         is_relevant=lambda row: row.lifecycle != Lifecycle.DELETED,
         roles=(OperatorRole.FLEET,),
-        arguments=(ActionArgument("plan_type", "Size", lambda _actor, row: [size.pk for size in read.sizes_for(row)]),),
+        arguments=(
+            ActionArgument(
+                "plan_type",
+                "Size",
+                "The `slug` of the new size.",
+                lambda _actor, row: [size.pk for size in read.sizes_for(row)],
+            ),
+        ),
     ),
     OperatorAction(
         Cluster,
@@ -361,7 +405,14 @@ ACTIONS = (
         description="The cluster is backed up first. It rolls back if the new release does not become healthy.",
         is_relevant=_is_running,
         roles=(OperatorRole.FLEET,),
-        arguments=(ActionArgument("release", "Release", lambda actor, row: read.cluster(actor, row.pk).upgrades),),
+        arguments=(
+            ActionArgument(
+                "release",
+                "Release",
+                "The later engine release that the cluster gets.",
+                lambda actor, row: read.cluster(actor, row.pk).upgrades,
+            ),
+        ),
     ),
     OperatorAction(
         Cluster,
@@ -462,7 +513,14 @@ ACTIONS = (
         "with your reason.",
         is_relevant=lambda row: not row.lost_since,
         roles=(OperatorRole.FLEET,),
-        arguments=(ActionArgument("pace", "Pace", lambda _actor, _row: list(draining.PACES)),),
+        arguments=(
+            ActionArgument(
+                "pace",
+                "Pace",
+                "`windows` moves each cluster in its maintenance window, and `now` does not wait.",
+                lambda _actor, _row: list(draining.PACES),
+            ),
+        ),
     ),
     OperatorAction(
         Region,

@@ -24,7 +24,11 @@ route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), proce
 class ClusterVariableName(Input, kw_only=True):
     """Which cluster variable is meant."""
 
-    name: Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
+    name: Annotated[
+        str,
+        msgspec.Meta(min_length=1, max_length=256),
+        about("The name by which expressions read it below `camunda.vars`."),
+    ]
     scope: Annotated[Literal["global", "tenant"], about("`global` by default. `tenant` is the default tenant.")] = (
         "global"
     )
@@ -47,25 +51,25 @@ class ClusterVariableInput(ClusterVariableName, kw_only=True):
 class ClusterVariable(TypedDict):
     """A cluster variable."""
 
-    name: str
-    scope: str
+    name: Annotated[str, about("The name by which expressions read it below `camunda.vars`.")]
+    scope: Annotated[str, about("`global`, or `tenant` for the default tenant.")]
     value: Annotated[str, about("JSON text.")]
-    version: str
+    version: Annotated[str, about("Changes with the value. Send it as `expected_version`.")]
     changed_by: NotRequired[Annotated[str | None, about("From the change log, if that has the last change.")]]
-    changed_at: NotRequired[datetime]
+    changed_at: NotRequired[Annotated[datetime, about("When it was last set, if the change log has that change.")]]
 
 
 class ClusterVariables(TypedDict):
     """All cluster variables."""
 
-    items: list[ClusterVariable]
+    items: Annotated[list[ClusterVariable], about("The variables of both scopes.")]
 
 
 class DeletedClusterVariable(TypedDict):
     """The cluster variable that was deleted."""
 
-    name: str
-    scope: str
+    name: Annotated[str, about("The name by which expressions read it below `camunda.vars`.")]
+    scope: Annotated[str, about("`global`, or `tenant` for the default tenant.")]
 
 
 @route("GET", "cluster-variables", needs=Scope.READ_VARIABLES)

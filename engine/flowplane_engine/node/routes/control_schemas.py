@@ -29,13 +29,17 @@ class EngineLimits(Input, kw_only=True):
 class DocumentDeletion(Input, kw_only=True):
     """Which documents go. An unknown id is skipped."""
 
-    ids: Annotated[list[str], msgspec.Meta(min_length=1, max_length=1000)]
+    ids: Annotated[
+        list[str],
+        msgspec.Meta(min_length=1, max_length=1000),
+        about("The documents to delete. An unknown id is skipped."),
+    ]
 
 
 class DeletedDocuments(TypedDict):
     """How many of the documents existed."""
 
-    count: int
+    count: Annotated[int, about("How many of the named documents existed.")]
 
 
 class Removal(Input, kw_only=True):
@@ -48,37 +52,54 @@ class Removal(Input, kw_only=True):
 class MessageDeletion(Removal, kw_only=True):
     """Which buffered messages go. A space is part of a name."""
 
-    name: Annotated[str, msgspec.Meta(min_length=1), about(exact=True, maxLength=5000)]
-    correlation_key: Annotated[str, about(exact=True, blank=True, maxLength=5000)] | UnsetType = UNSET
+    name: Annotated[
+        str,
+        msgspec.Meta(min_length=1),
+        about("All buffered messages with exactly this name are deleted.", exact=True, maxLength=5000),
+    ]
+    correlation_key: (
+        Annotated[
+            str,
+            about(
+                "Deletes only the messages with this key. By default, the key does not matter.",
+                exact=True,
+                blank=True,
+                maxLength=5000,
+            ),
+        ]
+        | UnsetType
+    ) = UNSET
 
 
 class Limits(TypedDict):
     """The limits that are set. Null means the default."""
 
-    instance_megabytes: int | None
-    chain_steps: int | None
-    message_megabytes: int | None
-    document_megabytes: int | None
-    document_count: int | None
-    defaults: dict[str, int]
+    instance_megabytes: Annotated[int | None, about("The memory of one instance, with all that it has called.")]
+    chain_steps: Annotated[int | None, about("The steps that may follow from one command or timer without a wait.")]
+    message_megabytes: Annotated[int | None, about("The size of all messages that no instance has received.")]
+    document_megabytes: Annotated[int | None, about("The size of all documents together.")]
+    document_count: Annotated[int | None, about("How many documents the cluster keeps at most.")]
+    defaults: Annotated[dict[str, int], about("The value that applies to each of these limits while it is null.")]
 
 
 class NodeCapacity(TypedDict):
     """The bytes of a node in the fullest cell, and the shortages of any node. `missing_cells` have not answered."""
 
-    memory_size: int
-    memory_limit: int | None
-    disk_size: int
-    disk_free_size: int
-    shortages: list[str]
-    missing_cells: NotRequired[list[int]]
+    memory_size: Annotated[int, about("The bytes of memory that the node uses.")]
+    memory_limit: Annotated[int | None, about("The bytes at which its memory counts as full. Null without a limit.")]
+    disk_size: Annotated[int, about("The bytes that the node's files take.")]
+    disk_free_size: Annotated[int, about("The bytes that are left on the node's disk.")]
+    shortages: Annotated[list[str], about("What any node lacks now, such as `memory_low` or `disk_full`.")]
+    missing_cells: NotRequired[
+        Annotated[list[int], about("The cells that have not answered, and that the figures leave out.")]
+    ]
 
 
 class ProcessCost(TypedDict):
     """The CPU time that the nodes have spent on the steps of one process."""
 
-    process_id: str
-    cpu_ms: int
+    process_id: Annotated[str, about("The process's id in its model.")]
+    cpu_ms: Annotated[int, about("The milliseconds of CPU time that its steps have taken.")]
 
 
 class ClusterLoad(TypedDict):
@@ -86,7 +107,7 @@ class ClusterLoad(TypedDict):
 
     explanation: Annotated[str, about("The present bottleneck and its cure, and any job type without a worker.")]
     recent: Annotated[LoadPeriod, about("The last half minute.")]
-    period_seconds: int
+    period_seconds: Annotated[int, about("The length of each entry of `periods`.")]
     periods: Annotated[list[LoadPeriod], about("The last day. A period in which no node ran is missing.")]
     minutes: NotRequired[Annotated[list[LoadPeriod], about("The last hour, in periods of one minute.")]]
     processes: Annotated[list[ProcessCost], about("The costliest processes of the last day.")]
@@ -96,20 +117,20 @@ class ClusterLoad(TypedDict):
 class LimitsWithUse(Limits):
     """The limits, and what uses the responding node's memory and disk, added to one node of each other cell."""
 
-    shortages: list[str]
-    use: ResourceUse
+    shortages: Annotated[list[str], about("What any node lacks now, such as `memory_low` or `disk_full`.")]
+    use: Annotated[ResourceUse, about("What takes the memory and the disk.")]
 
 
 class Pause(TypedDict):
     """Whether a process is paused."""
 
-    process_id: str
-    is_paused: bool
+    process_id: Annotated[str, about("The process's id in its model.")]
+    is_paused: Annotated[bool, about("If true, the process gives no jobs to workers, and its timers wait.")]
 
 
 class Removed(TypedDict):
     """How much was removed, or would be."""
 
-    count: int
-    preview_id: str
-    samples: list[str]
+    count: Annotated[int, about("How many instances or messages were removed, or would be.")]
+    preview_id: Annotated[str, about("Send it with the real request, which then spares what has arrived since.")]
+    samples: Annotated[list[str], about("A few examples of what is removed. Empty without `workflows:read`.")]

@@ -25,7 +25,9 @@ route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Proc
 class LimitedType(Input, kw_only=True):
     """A job type, as the models write it."""
 
-    type: Annotated[str, msgspec.Meta(min_length=1, max_length=255), about(exact=True)]
+    type: Annotated[
+        str, msgspec.Meta(min_length=1, max_length=255), about("The job type, as the models write it.", exact=True)
+    ]
 
 
 class JobLimitInput(LimitedType, kw_only=True):
@@ -42,17 +44,19 @@ class JobLimitInput(LimitedType, kw_only=True):
 class JobLimit(TypedDict):
     """The limit of a job type. Null means that this number is not limited."""
 
-    type: str
-    concurrent_jobs: int | None
-    jobs_per_second: int | None
-    jobs_per_minute: Annotated[int | None, about(since="1.9.0")]
-    is_paused: Annotated[bool, about(since="1.9.0")]
+    type: Annotated[str, about("The job type, as the models write it.")]
+    concurrent_jobs: Annotated[int | None, about("How many of these jobs all workers together may hold at once.")]
+    jobs_per_second: Annotated[int | None, about("How many of these jobs all workers together get in a second.")]
+    jobs_per_minute: Annotated[
+        int | None, about("How many of these jobs all workers together get in a minute.", since="1.9.0")
+    ]
+    is_paused: Annotated[bool, about("If true, workers get no jobs of this type.", since="1.9.0")]
 
 
 class JobLimits(TypedDict):
     """All job limits."""
 
-    items: list[JobLimit]
+    items: Annotated[list[JobLimit], about("One entry for each job type that has a limit.")]
 
 
 @route("GET", "job-limits")

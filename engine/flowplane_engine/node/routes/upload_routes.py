@@ -28,9 +28,13 @@ route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE, spread=S
 class DocumentUpload(Input, kw_only=True):
     """A file of up to 10 MB."""
 
-    file_name: Annotated[str, msgspec.Meta(min_length=1, max_length=500)]
-    content_type: Annotated[str, msgspec.Meta(max_length=500), about(blank=True)] = ""
-    content_base64: Annotated[bytes, about(blank=True)]
+    file_name: Annotated[
+        str, msgspec.Meta(min_length=1, max_length=500), about("The name under which the file is shown and downloaded.")
+    ]
+    content_type: Annotated[
+        str, msgspec.Meta(max_length=500), about("The file's media type, such as `application/pdf`.", blank=True)
+    ] = ""
+    content_base64: Annotated[bytes, about("The file's bytes, in Base64.", blank=True)]
 
 
 class StoredDocument(TypedDict):

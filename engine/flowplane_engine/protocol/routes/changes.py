@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Iterable
-from typing import Annotated, Any, Final, Self, TypeVar, get_args
+from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args
 
 import msgspec
 
@@ -15,8 +15,7 @@ from flowplane_engine.protocol.types import Input, Json, about, list_public_fiel
 _Struct = TypeVar("_Struct", bound=msgspec.Struct)
 
 FIRST_CHANGES: Final = Since("1.7.0", "cannot read, change or pause a single setting")
-# The descriptions for a creation name defaults, which a change does not have.
-_UNDESCRIBED: Final = msgspec.Meta(extra_json_schema={"description": None})
+Paused: TypeAlias = Annotated[bool, about("True pauses it, and false resumes it.")]
 
 
 class OutboundSetting(msgspec.Struct, frozen=True, kw_only=True):
@@ -58,9 +57,11 @@ def make_change(name: str, *kinds: type[msgspec.Struct], **others: Any) -> Any:
     for member, found in members.items():
         inner = _find_structs(found)
         if inner:
-            types[member] = make_change(f"{member.title()}Change", *inner)
+            types[member] = Annotated[
+                make_change(f"{member.title()}Change", *inner), about("Only its members that change.")
+            ]
         else:
-            types[member] = Annotated[found[0], _UNDESCRIBED]
+            types[member] = Annotated[found[0], _describe_change(found)]
     fields = [(member, annotation, msgspec.UNSET) for member, annotation in (types | others).items()]
     description = "The members mean the same as in a creation. Omitted ones stay. A list or a map is replaced whole."
     return msgspec.defstruct(name, fields, bases=(Input,), namespace={"__doc__": description})
@@ -91,6 +92,21 @@ def require_again(given: Json, **stored: object) -> None:
     for name, value in stored.items():
         if value and name not in given:
             raise ValueError(f"Stored credentials are not sent to a new address or without TLS. Give “{name}” again.")
+
+
+def _describe_change(annotations: Iterable[Any]) -> msgspec.Meta:
+    """Describe a member by what it means in a creation, whose defaults a change does not have."""
+    texts = {_find_description(annotation) for annotation in annotations}
+    meaning = texts.pop() if len(texts) == 1 else "Its meaning depends on the kind, as in a creation."
+    return msgspec.Meta(extra_json_schema={"description": f"{meaning} If a change omits it, it keeps its value."})
+
+
+def _find_description(annotation: Any) -> str:
+    arguments = get_args(annotation)
+    for argument in reversed(arguments):
+        if isinstance(argument, msgspec.Meta) and argument.description:
+            return argument.description
+    return _find_description(arguments[0]) if arguments else ""
 
 
 def _find_structs(annotations: Iterable[Any]) -> list[type[msgspec.Struct]]:

@@ -5,6 +5,7 @@ A member has no alternatives there. It is a list, a plain value, a map, or a `re
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 from typing import TYPE_CHECKING, Any, Final, get_args, get_origin
 
@@ -74,6 +75,10 @@ class Schemas:
     def _describe_object(self, kind: types.StructType | types.TypedDictType | types.DataclassType) -> Json:
         members = {field.encode_name: self._describe(field.type) for field in kind.fields}
         members = {name: member for name, member in members.items() if not member.get("internal")}
+        if isinstance(kind, types.DataclassType):
+            # The package that the engine shares with the control plane has no `about`.
+            for declared in dataclasses.fields(kind.cls):
+                members[declared.name] = members[declared.name] | dict(declared.metadata)
         # A struct or a dataclass is written with its defaults.
         is_whole = self._of_responses and not isinstance(kind, types.TypedDictType)
         required = [
@@ -83,7 +88,7 @@ class Schemas:
             # The control plane also passes on the responses of earlier releases.
             required = [name for name in required if "since" not in members[name]]
         if isinstance(kind, types.StructType) and kind.tag_field:
-            members = {kind.tag_field: {"type": "string", "description": f"`{kind.tag}`"}} | members
+            members = {kind.tag_field: {"type": "string", "description": f"Always `{kind.tag}`."}} | members
             required.insert(0, kind.tag_field)
         description = inspect.getdoc(get_origin(kind.cls) or kind.cls)
         return {"description": description, "properties": members, "required": required}
@@ -95,8 +100,13 @@ class Schemas:
         for kind in kinds:
             members.update(self._describe_object(kind)["properties"])
         tag = kinds[0].tag_field
-        members[tag] = {"type": "string", "enum": [kind.tag for kind in kinds]}
-        return self._keep(name, {"description": description, "properties": members, "required": [tag]})
+        members[tag] = {
+            "type": "string",
+            "enum": [kind.tag for kind in kinds],
+            "description": "What to do. It decides which of the other members apply.",
+        }
+        reference = self._keep(name, {"description": description, "properties": members, "required": [tag]})
+        return reference | {"description": description}
 
     def _keep(self, name: str, schema: Json) -> Json:
         if self.objects.setdefault(name, schema) != schema:

@@ -40,7 +40,7 @@ class LoggedChangeQuery(Input, kw_only=True):
 class ValueDifference(TypedDict):
     """A field with its old and its new value."""
 
-    name: str
+    name: Annotated[str, about("The field of the setting that differs.")]
     before: _Value
     after: _Value
 
@@ -48,67 +48,69 @@ class ValueDifference(TypedDict):
 class LoggedVersion(TypedDict):
     """A version that a deployment has added, and where its client says that the file came from."""
 
-    resource_key: str
-    draft_id: str | None
-    source_cluster_id: str | None
+    resource_key: Annotated[str, about("The key by which routes name this version.")]
+    draft_id: Annotated[str | None, about("The draft from which the file was deployed. Otherwise null.")]
+    source_cluster_id: Annotated[str | None, about("The cluster from which the file was promoted. Otherwise null.")]
 
 
 class LoggedChange(TypedDict):
     """A deployment, or the change of a setting."""
 
-    id: str
-    kind: str
+    id: Annotated[str, about("Identifies the entry in routes. A later entry has a higher number.")]
+    kind: Annotated[str, about("What was changed: models, or a type of setting.")]
     action: Annotated[str, about("`deployed`, `created`, `changed` or `deleted`.")]
     subject: Annotated[str, about("The setting's id.")]
-    name: str
-    changed_at: datetime
+    name: Annotated[str, about("What was changed, for people.")]
+    changed_at: Annotated[datetime, about("When the change was made.")]
     changed_by: Annotated[
         str | None, about("The id of the user or API credential, or a cluster credential's client id.")
     ]
-    differences: list[ValueDifference]
+    differences: Annotated[list[ValueDifference], about("Each changed field, with its old and its new value.")]
     is_shortened: Annotated[bool, about("A list leaves out parts of long values, and differences after the tenth.")]
     sets_secret: Annotated[bool, about("It has set a credential, a certificate or a URL. These are never logged.")]
-    is_erased: bool
-    note: str | None
-    versions: list[LoggedVersion]
+    is_erased: Annotated[bool, about("If true, somebody has erased the entry's values.")]
+    note: Annotated[str | None, about("What its author has written about a deployment. Null if nothing.")]
+    versions: Annotated[list[LoggedVersion], about("What a deployment has added. Empty for a setting.")]
 
 
 class UndoStep(TypedDict):
     """An ordinary request. `deploy_models` takes the files of `get_replaced_bundle`."""
 
-    operation: str
+    operation: Annotated[str, about("The id of the route to call, such as `deploy_models`.")]
     name: Annotated[str, about("The variable part of its path.")]
-    body: Opaque
-    if_match: str | None
+    body: Annotated[Opaque, about("What to send in that request.")]
+    if_match: Annotated[str | None, about("The value for the header `If-Match`. Null if the route needs none.")]
 
 
 class StayingModel(TypedDict):
     """A model that a deployment has added beside new versions of others. Its undo leaves it deployed."""
 
     kind: Annotated[str, about("`process`, `dmn` or `form`.")]
-    id: str
-    resource_key: str
+    id: Annotated[str, about("The id that the model has in its file.")]
+    resource_key: Annotated[str, about("The key by which you can delete the model's version.")]
 
 
 class UndoPlan(TypedDict):
     """What undoing a change would do now."""
 
     refusal: Annotated[str | None, about("Why the change cannot be undone, and what you can do instead.")]
-    differences: list[ValueDifference]
-    warnings: list[str]
-    staying_models: NotRequired[list[StayingModel]]
-    steps: list[UndoStep]
-    preview_id: str
+    differences: Annotated[list[ValueDifference], about("The values that the undo would change.")]
+    warnings: Annotated[list[str], about("What to know before you go on, for people.")]
+    staying_models: NotRequired[
+        Annotated[list[StayingModel], about("What the deployment has added, and the undo leaves deployed.")]
+    ]
+    steps: Annotated[list[UndoStep], about("The requests that carry the undo out, in order.")]
+    preview_id: Annotated[str, about("Send it with the undo, so that it does only what this plan shows.")]
 
 
 class LoggedChangeDetail(LoggedChange):
     """A change with its whole values."""
 
     later_changes: Annotated[list[LoggedChange], about("The latest 20 of the same setting or models.")]
-    undo: UndoPlan
+    undo: Annotated[UndoPlan, about("What undoing the change would do now.")]
 
 
 class ErasedChanges(TypedDict):
     """How many entries have lost their values."""
 
-    count: int
+    count: Annotated[int, about("How many entries have lost their values.")]

@@ -17,7 +17,11 @@ class ConnectorsChange(Input):
 class SecretValue(Input):
     """No response has it."""
 
-    value: Annotated[str, msgspec.Meta(min_length=1, max_length=8192), about(exact=True)]
+    value: Annotated[
+        str,
+        msgspec.Meta(min_length=1, max_length=8192),
+        about("What connectors use in place of the secret's name. No response has it.", exact=True),
+    ]
     is_setting: Annotated[
         bool | None,
         about("A setting, such as a region, is not masked. By default, a secret stays what it was.", since="1.8.0"),
@@ -28,38 +32,38 @@ class InboundWebhook(TypedDict):
     """A webhook of a latest version, or of one with running instances."""
 
     path: Annotated[str | None, about("At the cluster's address. Null without `workflows:write`: it is a credential.")]
-    method: str
-    process_id: str
-    definition_key: str
-    element_id: str
-    is_authenticated: bool
+    method: Annotated[str, about("The HTTP method that the model accepts.")]
+    process_id: Annotated[str, about("The process's id in its model.")]
+    definition_key: Annotated[str, about("The key of the process's version.")]
+    element_id: Annotated[str, about("The element's id in its model.")]
+    is_authenticated: Annotated[bool, about("Whether a sender needs a signature or credentials.")]
     problem: Annotated[str | None, about("Why it takes no requests.")]
 
 
 class Connectors(TypedDict):
     """The switch, and the first 1,000 webhooks."""
 
-    is_enabled: bool
-    webhooks: list[InboundWebhook]
+    is_enabled: Annotated[bool, about("Whether the cluster runs REST connectors and inbound webhooks itself.")]
+    webhooks: Annotated[list[InboundWebhook], about("The addresses at which deployed models take requests.")]
 
 
 class SecretMasking(TypedDict):
     """A place at which a connector has replaced a secret's value by `***`."""
 
-    process_id: str
-    element_id: str
+    process_id: Annotated[str, about("The process's id in its model.")]
+    element_id: Annotated[str, about("The connector's element in that process.")]
     part: Annotated[str, about("`body`, `headers`, `params`, `document`, `error`, or `response` for a webhook's own.")]
     count: Annotated[int, about("The number of calls or requests.")]
-    last_at: datetime
+    last_at: Annotated[datetime, about("When the value was last replaced there.")]
 
 
 class ConnectorSecret(Attributed):
     """A secret that the cluster has, or that a model needs."""
 
-    name: str
-    is_missing: bool
+    name: Annotated[str, about("The name by which models refer to the secret.")]
+    is_missing: Annotated[bool, about("True if a model needs it, and the cluster has no value for it.")]
     changed_at: Annotated[datetime | None, about("Null if it is missing, or comes from the engine's environment.")]
-    process_ids: list[str]
+    process_ids: Annotated[list[str], about("The processes whose models use it.")]
     is_setting: NotRequired[Annotated[bool, about("From engine 1.8.0 on. A setting is not masked.")]]
     maskings: NotRequired[Annotated[list[SecretMasking], about("From engine 1.8.0 on: those of the last 30 days.")]]
 
@@ -67,5 +71,5 @@ class ConnectorSecret(Attributed):
 class ConnectorSecrets(TypedDict):
     """The first 1,000, by name."""
 
-    items: list[ConnectorSecret]
-    total: int
+    items: Annotated[list[ConnectorSecret], about("The first 1,000 secrets, by name and without their values.")]
+    total: Annotated[int, about("How many there are in all.")]

@@ -23,27 +23,27 @@ class EventQuery(PageQuery, kw_only=True):
 class Event(TypedDict):
     """An outside event. The engine leaves out subject and data for a token without `variables:read`."""
 
-    number: int
-    id: str
-    source: str
-    type: str
-    subject: str | None
-    time: datetime
-    received_at: datetime
-    data: Any
+    number: Annotated[int, about("The event's place in the order in which the cluster has stored events.")]
+    id: Annotated[str, about("The CloudEvents attribute that identifies the event within its `source`.")]
+    source: Annotated[str, about("The CloudEvents attribute that names the sender.")]
+    type: Annotated[str, about("The CloudEvents attribute that says what has happened.")]
+    subject: Annotated[str | None, about("What the event is about. Null if it has none. It needs `variables:read`.")]
+    time: Annotated[datetime, about("When it happened.")]
+    received_at: Annotated[datetime, about("When the cluster stored the event.")]
+    data: Annotated[Any, about("The event's payload. It needs `variables:read`.")]
     data_base64: NotRequired[Annotated[str, about("Only for binary data.")]]
 
 
 class EventType(TypedDict):
     """The events of one type from one source."""
 
-    source: str
-    type: str
-    count: int
-    last_at: datetime
+    source: Annotated[str, about("The CloudEvents attribute that names the sender.")]
+    type: Annotated[str, about("The CloudEvents attribute that says what has happened.")]
+    count: Annotated[int, about("How many such events the cluster has.")]
+    last_at: Annotated[datetime, about("The time of the latest one.")]
 
 
 class EventTypes(TypedDict):
     """The types, the most frequent first."""
 
-    items: list[EventType]
+    items: Annotated[list[EventType], about("One entry for each source and type, the most frequent first.")]

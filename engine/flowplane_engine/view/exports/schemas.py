@@ -3,9 +3,7 @@
 from datetime import datetime
 from typing import TYPE_CHECKING, Annotated, Any, NotRequired, TypedDict, get_type_hints
 
-from flowplane_engine.protocol.routes.changes import (
-    make_change,
-)
+from flowplane_engine.protocol.routes.changes import Paused, make_change
 from flowplane_engine.protocol.types import Pausable, about
 from flowplane_engine.view.destinations.base import export
 from flowplane_engine.view.destinations.registry import EXPORTS
@@ -33,7 +31,8 @@ else:
     _Destinations, _Options, _Secrets = map(_merge, ("describe_destination", "describe_options", "reveal"))
 
 
-ExportChange = make_change("ExportChange", *EXPORTS.values(), kind=str, is_paused=bool)
+_FixedKind = Annotated[str, about("It cannot change, but a request may repeat it.")]
+ExportChange = make_change("ExportChange", *EXPORTS.values(), kind=_FixedKind, is_paused=Paused)
 
 
 class Destination(_Destinations):
@@ -43,24 +42,24 @@ class Destination(_Destinations):
 class ExportProgress(TypedDict):
     """How far an export has come."""
 
-    state: str
-    lag_ms: int
-    pending_count: int
-    sent_count: int
-    rejected_count: int
-    lost_count: int
-    error: str | None
-    error_at: datetime | None
+    state: Annotated[str, about("`current`, `copying`, `behind`, `failing`, `paused` or `waiting`.")]
+    lag_ms: Annotated[int, about("For how long the oldest unsent record has waited, or the export has failed.")]
+    pending_count: Annotated[int, about("The records that it has yet to send.")]
+    sent_count: Annotated[int, about("The records that the destination has accepted.")]
+    rejected_count: Annotated[int, about("The records that the destination has refused.")]
+    lost_count: Annotated[int, about("The records that were dropped before it could send them.")]
+    error: Annotated[str | None, about("The last error, for people. Null if there is none.")]
+    error_at: Annotated[datetime | None, about("When that error occurred. Null if there is none.")]
 
 
 class Export(_Options, ExportProgress, Pausable):
     """An export with its state and lag."""
 
-    id: str
-    kind: str
-    destination: Destination
-    created_at: datetime
-    includes_variables: bool
+    id: Annotated[str, about("Identifies the export in routes.")]
+    kind: Annotated[str, about("What it sends: documents for a search server, events or traces.")]
+    destination: Annotated[Destination, about("Where it sends, without credentials.")]
+    created_at: Annotated[datetime, about("When the export was added.")]
+    includes_variables: Annotated[bool, about("Whether the values of variables leave the cluster with it.")]
 
 
 class SavedExport(Export, Probed):
@@ -76,5 +75,5 @@ class CreatedExport(SavedExport, _Secrets):
 class Exports(TypedDict):
     """All exports of the cluster."""
 
-    items: list[Export]
-    total: int
+    items: Annotated[list[Export], about("The exports, each with its progress.")]
+    total: Annotated[int, about("How many there are in all.")]

@@ -30,7 +30,7 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True):
     id: Annotated[
         _Text, about("Lower-case letters, digits and hyphens. By default it is made from the name. It cannot change.")
     ] = ""
-    name: Annotated[str, msgspec.Meta(max_length=100)]
+    name: Annotated[str, msgspec.Meta(max_length=100), about("What the console calls the monitor.")]
     event_types: Annotated[
         _Texts, about("Patterns, in which `*` is any text. Without types and sources, no outside event counts.")
     ] = ()

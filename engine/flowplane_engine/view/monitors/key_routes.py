@@ -55,7 +55,7 @@ class BusinessKeyChoice(Input, kw_only=True):
 class BusinessKey(TypedDict):
     """The variable with a process's business key, or an empty text."""
 
-    variable: str
+    variable: Annotated[str, about("The variable or path that holds the business key. Empty if none is chosen.")]
 
 
 class KeySampleQuery(Input, kw_only=True):
@@ -72,14 +72,14 @@ class KeySample(TypedDict):
     """The key of an instance or an event."""
 
     origin: Annotated[str, about("The process id, or the event's type.")]
-    instance_key: str | None
-    business_key: str | None
+    instance_key: Annotated[str | None, about("The sampled instance. Null for an event.")]
+    business_key: Annotated[str | None, about("The key that it would get. Null if it would have none.")]
 
 
 class KeySamples(TypedDict):
     """The latest instances of each process, and the latest event of each type."""
 
-    items: list[KeySample]
+    items: Annotated[list[KeySample], about("The keys that the latest instances and events would get.")]
 
 
 @route("GET", "processes/{process_id}/business-key", needs=Scope.READ_VARIABLES)

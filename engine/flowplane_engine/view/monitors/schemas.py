@@ -36,8 +36,8 @@ class StepQuery(Input, kw_only=True):
 class MonitorProgress(TypedDict):
     """Whether a monitor has read all events and instances."""
 
-    is_caught_up: bool
-    pending_count: int
+    is_caught_up: Annotated[bool, about("If false, the monitor's figures lack some events or instances.")]
+    pending_count: Annotated[int, about("The events and instances that it is known to have left to read.")]
 
 
 class LeftOut(TypedDict):
@@ -45,152 +45,164 @@ class LeftOut(TypedDict):
 
     keyless_event_count: Annotated[int, about("The events without a business key.")]
     keyless_instance_count: Annotated[int, about("The instances without one.")]
-    excess_event_count: int
-    truncated_case_count: int
+    excess_event_count: Annotated[int, about("The events that a limit of the monitor has kept out.")]
+    truncated_case_count: Annotated[int, about("The cases that lack a step because of a limit.")]
 
 
 class Totals(TypedDict):
     """How much a monitor has."""
 
-    case_count: int
-    step_count: int
-    stuck_count: int
-    last_at: datetime | None
-    left_out: LeftOut
-    progress: MonitorProgress
+    case_count: Annotated[int, about("How many cases the monitor has, open or complete.")]
+    step_count: Annotated[int, about("How many steps all cases have together.")]
+    stuck_count: Annotated[int, about("The cases that wait too long, or whose instance is stuck.")]
+    last_at: Annotated[datetime | None, about("The time of the latest step. Null without cases.")]
+    left_out: Annotated[LeftOut, about("What belongs to the monitor, but is in none of its cases.")]
+    progress: Annotated[
+        MonitorProgress, about("Whether the monitor has read everything, so that these figures are complete.")
+    ]
 
 
 class Monitor(Totals, Tagged, Attributed):
     """A monitor's definition and figures."""
 
-    id: str
-    name: str
-    event_key: str
-    variable_key: str
-    created_at: datetime
-    event_types: Sequence[str]
-    event_sources: Sequence[str]
-    processes: Sequence[str]
-    end_activities: Sequence[str]
-    includes_own_events: bool
+    id: Annotated[str, about("Identifies the monitor in routes. It cannot change.")]
+    name: Annotated[str, about("What the console calls the monitor.")]
+    event_key: Annotated[str, about("The attribute or path that holds an event's business key.")]
+    variable_key: Annotated[str, about("The variable or path that holds an instance's business key.")]
+    created_at: Annotated[datetime, about("When the monitor was added.")]
+    event_types: Annotated[
+        Sequence[str], about("Patterns for the outside events that count, in which `*` is any text.")
+    ]
+    event_sources: Annotated[Sequence[str], about("Patterns for the senders of the outside events that count.")]
+    processes: Annotated[Sequence[str], about("The ids of the engine's processes whose steps count.")]
+    end_activities: Annotated[
+        Sequence[str], about("Where a case is complete. If it is empty, the monitor learns that.")
+    ]
+    includes_own_events: Annotated[bool, about("Whether it also takes what this cluster exports.")]
 
 
 class Monitors(TypedDict):
     """All monitors of the cluster."""
 
-    items: list[Monitor]
-    total: int
+    items: Annotated[list[Monitor], about("The monitors, each with its figures.")]
+    total: Annotated[int, about("How many there are in all.")]
 
 
 class NamedActivity(TypedDict):
     """Refers to an activity."""
 
-    id: str
-    name: str
+    id: Annotated[str, about("Identifies the activity in edges and filters.")]
+    name: Annotated[str, about("The activity's name, for people.")]
 
 
 class StepActivity(NamedActivity):
     """The activity of a step."""
 
-    kind: str
+    kind: Annotated[str, about("Whether it is an outside event, or else the type of its BPMN element.")]
 
 
 class Activity(StepActivity):
     """An activity, with the counts of its steps."""
 
-    system: str
-    count: int
-    start_count: int
-    end_count: int
-    is_end: bool
+    system: Annotated[str, about("The system that has reported most of its steps.")]
+    count: Annotated[int, about("How many steps of all cases are this activity.")]
+    start_count: Annotated[int, about("The cases whose first step is here.")]
+    end_count: Annotated[int, about("The cases whose last step so far is here.")]
+    is_end: Annotated[bool, about("Whether a case can be complete here.")]
     end_source: NotRequired[Annotated[EndSource | None, about("How the end is known. From engine 1.8.0 on.")]]
     open_count: NotRequired[Annotated[int, about("The open cases whose last step is here. From engine 1.8.0 on.")]]
-    stuck_count: int
+    stuck_count: Annotated[int, about("The stuck cases whose last step is here.")]
 
 
 class GraphEdge(TypedDict):
     """Two activities that directly follow each other."""
 
-    source: str
-    target: str
-    count: int
-    mean_ms: int
+    source: Annotated[str, about("The `id` of the earlier activity.")]
+    target: Annotated[str, about("The `id` of the activity that follows it.")]
+    count: Annotated[int, about("How often cases have gone this way.")]
+    mean_ms: Annotated[int, about("The average time between the two steps.")]
     typical_ms: Annotated[int, about("An estimate of the median, accurate to within 19 %.")]
 
 
 class Return(TypedDict):
     """Cases that have come back to a system from another one."""
 
-    system: str
-    via: str
-    count: int
-    case_count: int
+    system: Annotated[str, about("The system to which cases have come back.")]
+    via: Annotated[str, about("The system from which they have come back.")]
+    count: Annotated[int, about("How often that has happened.")]
+    case_count: Annotated[int, about("In how many cases that has happened.")]
 
 
 class Graph(Totals):
     """The process that a monitor's cases show."""
 
-    variant_count: int
-    edge_count: int
+    variant_count: Annotated[int, about("How many different paths the cases have taken.")]
+    edge_count: Annotated[int, about("How many edges there are, of which `edges` has at most 1,000.")]
     median_ms: NotRequired[Annotated[int | None, about("The duration of complete cases. From engine 1.8.0 on.")]]
     median_case_count: NotRequired[Annotated[int, about("How many of the latest complete cases the median covers.")]]
-    activities: list[Activity]
-    edges: list[GraphEdge]
-    returns: list[Return]
+    activities: Annotated[list[Activity], about("The kinds of steps, the most frequent first.")]
+    edges: Annotated[list[GraphEdge], about("Which activities directly follow each other, the most frequent first.")]
+    returns: Annotated[list[Return], about("The 100 most frequent ways in which cases come back to a system.")]
 
 
 class Variant(TypedDict):
     """The cases with the same activities in the same order."""
 
-    id: str
-    case_count: int
-    mean_ms: int
-    activities: list[NamedActivity]
+    id: Annotated[str, about("Selects its cases as the filter `variant`.")]
+    case_count: Annotated[int, about("How many cases have taken exactly this path.")]
+    mean_ms: Annotated[int, about("Their average time from the first step to the last.")]
+    activities: Annotated[list[NamedActivity], about("The path's steps, in order.")]
 
 
 class Variants(Page[Variant]):
     """One page of variants, the most frequent first."""
 
-    case_count: int
-    progress: MonitorProgress
+    case_count: Annotated[int, about("How many cases the monitor has, in all variants.")]
+    progress: Annotated[
+        MonitorProgress, about("Whether the monitor has read everything, so that these figures are complete.")
+    ]
 
 
 class Case(TypedDict):
     """The steps with one business key."""
 
-    key: str
-    variant: str
-    step_count: int
-    return_count: int
-    first_at: datetime
-    last_at: datetime
-    is_stuck: bool
+    key: Annotated[str, about("The business key that its steps share.")]
+    variant: Annotated[str, about("The `id` of the path that it has taken so far.")]
+    step_count: Annotated[int, about("How many steps it has so far.")]
+    return_count: Annotated[int, about("How often it has come back to a system from another one.")]
+    first_at: Annotated[datetime, about("The time of its first step.")]
+    last_at: Annotated[datetime, about("The time of its latest step.")]
+    is_stuck: Annotated[bool, about("Whether it waits too long, or one of its instances is stuck.")]
     is_instance_stuck: NotRequired[Annotated[bool, about("One of its instances is stuck. From engine 1.8.0 on.")]]
-    is_truncated: bool
-    last_activity: NamedActivity
+    is_truncated: Annotated[bool, about("If true, it lacks a step because of a limit.")]
+    last_activity: Annotated[NamedActivity, about("What its latest step was.")]
 
 
 class Cases(Page[Case]):
     """One page of cases."""
 
-    progress: MonitorProgress
+    progress: Annotated[
+        MonitorProgress, about("Whether the monitor has read everything, so that these figures are complete.")
+    ]
 
 
 class CaseStep(TypedDict):
     """An outside event or an element in a case."""
 
-    system: str
+    system: Annotated[str, about("The system that has reported the step.")]
     wait_ms: Annotated[int | None, about("The time since the step before.")]
-    instance_key: str | None
-    activity: StepActivity
-    time: datetime
-    event_number: int | None
+    instance_key: Annotated[str | None, about("The instance that took the step. Null for an outside event.")]
+    activity: Annotated[StepActivity, about("What kind of step it was.")]
+    time: Annotated[datetime, about("When the step happened.")]
+    event_number: Annotated[int | None, about("The outside event's `number`. Null for a step of an instance.")]
 
 
 class CaseSteps(TypedDict):
     """A case with all its steps."""
 
-    total: int
-    case: Case
-    items: list[CaseStep]
-    progress: MonitorProgress
+    total: Annotated[int, about("How many steps the case has.")]
+    case: Annotated[Case, about("The case's figures.")]
+    items: Annotated[list[CaseStep], about("Its steps, the earliest first.")]
+    progress: Annotated[
+        MonitorProgress, about("Whether the monitor has read everything, so that these figures are complete.")
+    ]

@@ -29,7 +29,7 @@ class Probe(TypedDict):
     outcome: Annotated[
         Literal["passed", "inconclusive", "failed"], about("If it is `inconclusive`, only real use will tell.")
     ]
-    detail: str
+    detail: Annotated[str, about("What the try has shown, for people.")]
 
 
 class Probed(TypedDict):

@@ -42,15 +42,17 @@ class UploadedDocumentQuery(PageQuery, kw_only=True):
 class UploadedDocument(TypedDict):
     """A file that takes some of the quota, perhaps while its upload lasts."""
 
-    id: str
-    file_name: str
-    content_type: str
-    size: int
-    content_hash: str
-    created_at: datetime
-    expires_at: datetime | None
-    process_id: str | None
-    instance_key: str | None
+    id: Annotated[str, about("The `documentId` by which variables refer to it.")]
+    file_name: Annotated[str, about("The name under which the file was uploaded.")]
+    content_type: Annotated[str, about("The file's media type, such as `application/pdf`.")]
+    size: Annotated[int, about("The length of its content, in bytes.")]
+    content_hash: Annotated[str, about("The digest that references to the document have as `contentHash`.")]
+    created_at: Annotated[datetime, about("When the file was uploaded.")]
+    expires_at: Annotated[
+        datetime | None, about("When the cluster deletes it. Null if the upload has set no such time.")
+    ]
+    process_id: Annotated[str | None, about("The process that the upload has named. Otherwise null.")]
+    instance_key: Annotated[str | None, about("The instance that the upload has named. Otherwise null.")]
     custom_properties: Annotated[str, about("As JSON.")]
 
 
@@ -65,11 +67,11 @@ class DocumentPartQuery(Input, kw_only=True):
 class DocumentPart(TypedDict):
     """Some of a document's content."""
 
-    file_name: str
-    content_type: str
-    content_hash: str
-    content_base64: bytes
-    part_count: int
+    file_name: Annotated[str, about("The name under which the file was uploaded.")]
+    content_type: Annotated[str, about("The file's media type, such as `application/pdf`.")]
+    content_hash: Annotated[str, about("The digest that references to the document have as `contentHash`.")]
+    content_base64: Annotated[bytes, about("The bytes of the requested `part`, in Base64.")]
+    part_count: Annotated[int, about("How many parts the whole document has.")]
 
 
 @route("GET", "documents", needs=Scope.READ_VARIABLES)

@@ -39,15 +39,15 @@ class ResourceVersionQuery(PageQuery, kw_only=True):
 class ResourceVersion(TypedDict):
     """A deployed version of a process, a DMN file or a form."""
 
-    resource_key: str
-    kind: str
-    id: str
-    name: str
-    version: int
-    is_latest: bool
-    file_name: str | None
+    resource_key: Annotated[str, about("The key by which routes name this version.")]
+    kind: Annotated[str, about("`process`, `dmn` or `form`.")]
+    id: Annotated[str, about("The id that the model has in its file.")]
+    name: Annotated[str, about("The model's name, for people.")]
+    version: Annotated[int, about("The version's number among those with the same id.")]
+    is_latest: Annotated[bool, about("Whether no later version with this id is deployed.")]
+    file_name: Annotated[str | None, about("The name of the deployed file. Null if that is not known.")]
     deployed_at: Annotated[datetime | None, about("Null if the log no longer had the deployment.")]
-    open_count: int
+    open_count: Annotated[int, about("The running instances of this version. 0 unless it is a process.")]
 
 
 @route("GET", "resources", merge=partial(merge_pages, open_count=sum))

@@ -40,7 +40,9 @@ route = Router[ViewRequest](Since("1.9.0", "keeps no saved views"), spread=Sprea
 class NewTaskView(Input, kw_only=True):
     """It replaces the view that has its name."""
 
-    name: Annotated[str, msgspec.Meta(max_length=60)]
+    name: Annotated[
+        str, msgspec.Meta(max_length=60), about("What the console calls the view. One with the same name is replaced.")
+    ]
     query: Annotated[
         str,
         msgspec.Meta(max_length=4000),
@@ -51,22 +53,25 @@ class NewTaskView(Input, kw_only=True):
 class NewSavedView(NewTaskView, kw_only=True):
     """It replaces the list's view that has its name."""
 
-    page: Literal["instances", "attention", "jobs", "timers", "subscriptions", "messages", "decision_results"]
+    page: Annotated[
+        Literal["instances", "attention", "jobs", "timers", "subscriptions", "messages", "decision_results"],
+        about("The console's list to which the view belongs."),
+    ]
 
 
 class SavedView(TypedDict):
     """A list's filter and order."""
 
-    key: str
-    page: str
-    name: str
-    query: str
+    key: Annotated[str, about("Identifies the view in the route that deletes it.")]
+    page: Annotated[str, about("The console's list to which the view belongs, such as `instances` or `tasks`.")]
+    name: Annotated[str, about("What the console calls the view.")]
+    query: Annotated[str, about("What follows the `?` in the list's address in the console.")]
 
 
 class SavedViews(TypedDict):
     """Saved views, by their names."""
 
-    items: list[SavedView]
+    items: Annotated[list[SavedView], about("The views, in the order of their names.")]
 
 
 @route("GET", "saved-views", needs=Scope.READ_VARIABLES)

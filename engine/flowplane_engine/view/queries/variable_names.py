@@ -69,7 +69,7 @@ class VariableNameQuery(Input, kw_only=True):
 class VariableNames(TypedDict):
     """Names of variables, and paths such as `customer.city`."""
 
-    items: list[str]
+    items: Annotated[list[str], about("Names of variables, and paths such as `customer.city`.")]
 
 
 class ValueQuery(Input, kw_only=True):
@@ -82,18 +82,20 @@ class ValueQuery(Input, kw_only=True):
 class ValueMatch(TypedDict):
     """An instance that has a value."""
 
-    instance_key: str
-    business_key: str | None
-    process_name: str
-    state: str
+    instance_key: Annotated[str, about("The instance that has the value.")]
+    business_key: Annotated[
+        str | None, about("The instance's business key, such as an order number. Null if none is known.")
+    ]
+    process_name: Annotated[str, about("The process's name, for people.")]
+    state: Annotated[str, about("`active`, `completed`, `canceled`, or `unknown` if the history lacks its end.")]
     variable: Annotated[str | None, about("Null if the value is its business key or id.")]
-    value: str
+    value: Annotated[str, about("What was found in the instance.")]
 
 
 class ValueMatches(TypedDict):
     """At most ten instances, those with the business key first."""
 
-    items: list[ValueMatch]
+    items: Annotated[list[ValueMatch], about("At most ten instances, those with the business key first.")]
 
 
 def sort_paths(paths: Iterable[str]) -> list[str]:

@@ -26,10 +26,10 @@ class SenderKeyChange(Input):
 class SenderKey(Pausable):
     """A key that only sends outside events, and never expires."""
 
-    id: str
-    name: str
+    id: Annotated[str, about("Identifies the key in routes. It is not the secret.")]
+    name: Annotated[str, about("Who uses it. It is unique.")]
     prefix: Annotated[str, about("The key's first characters.")]
-    created_at: datetime
+    created_at: Annotated[datetime, about("When the key was issued.")]
     is_restored: Annotated[bool, about("A restore has paused it, and nobody has set `is_paused` since.")]
 
 
@@ -42,5 +42,5 @@ class CreatedSenderKey(SenderKey):
 class SenderKeys(TypedDict):
     """All keys, the oldest first."""
 
-    items: list[SenderKey]
-    total: int
+    items: Annotated[list[SenderKey], about("The keys without their secrets, the oldest first.")]
+    total: Annotated[int, about("How many there are in all.")]

@@ -17,10 +17,18 @@ _Days: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=_MAX_DAYS)]
 class Periods(msgspec.Struct, frozen=True):
     """The cluster's one entry."""
 
-    completed_days: _Days = COMPLETED_MS // DAY
-    troubled_days: _Days = TROUBLED_MS // DAY
-    message_days: _Days = MESSAGES_MS // DAY
-    event_days: _Days = EVENTS_MS // DAY
+    completed_days: Annotated[_Days, about("How long instances are kept that completed without an incident.")] = (
+        COMPLETED_MS // DAY
+    )
+    troubled_days: Annotated[_Days, about("How long instances are kept that were cancelled or had an incident.")] = (
+        TROUBLED_MS // DAY
+    )
+    message_days: Annotated[_Days, about("How long messages are kept that were received or have expired.")] = (
+        MESSAGES_MS // DAY
+    )
+    event_days: Annotated[_Days, about("How long outside events and the cases of monitors are kept.")] = (
+        EVENTS_MS // DAY
+    )
     id: Annotated[str, about(internal=True)] = "retention"
 
 

@@ -32,13 +32,17 @@ route = Router[ViewRequest](FIRST_TASK_QUEUES, scopes=(Scope.WORK_TASKS,), audit
 class ChosenTask(TaskRelease, kw_only=True):
     """A task to change."""
 
-    key: Key
+    key: Annotated[Key, about("The user task's key, by which routes name it.")]
 
 
 class TaskBulkChange(Input, kw_only=True):
     """Give either `assignee` or `follow_up_at`."""
 
-    tasks: Annotated[list[ChosenTask], msgspec.Meta(min_length=1, max_length=200)]
+    tasks: Annotated[
+        list[ChosenTask],
+        msgspec.Meta(min_length=1, max_length=200),
+        about("Which tasks to change. A failure of one does not stop the others."),
+    ]
     assignee: (
         Annotated[str, msgspec.Meta(max_length=254), about("A member's address. Null releases them.", nullable=True)]
         | UnsetType
@@ -53,15 +57,15 @@ class TaskBulkChange(Input, kw_only=True):
 class TaskFailure(TypedDict):
     """Why a task's change was refused, or is not confirmed."""
 
-    key: str
-    problem: str
+    key: Annotated[str, about("The user task's key, by which routes name it.")]
+    problem: Annotated[str, about("Why its change was refused or is not confirmed, for people.")]
 
 
 class TaskBulkResult(TypedDict):
     """What has happened to the tasks."""
 
     count: Annotated[int, about("Of those that were changed.")]
-    failures: list[TaskFailure]
+    failures: Annotated[list[TaskFailure], about("The tasks whose change was refused or is not confirmed.")]
 
 
 def _merge_results(_request: ViewRequest, parts: list[TaskBulkResult]) -> TaskBulkResult:

@@ -44,7 +44,7 @@ class TaskAssignment(TaskRelease, kw_only=True):
 class CandidateReplacement(Input, kw_only=True):
     """Replaces one of a task's candidate users, if the task has that one."""
 
-    user: Annotated[str, msgspec.Meta(max_length=254)]
+    user: Annotated[str, msgspec.Meta(max_length=254), about("The candidate to replace, as the task names them.")]
     successor: Annotated[str, msgspec.Meta(max_length=254), about("Empty only removes the user.", blank=True)] = ""
 
 
@@ -57,7 +57,14 @@ class TaskUpdate(Input, kw_only=True):
         | UnsetType
         | None
     ) = UNSET
-    priority: Annotated[int, msgspec.Meta(ge=0, le=MAX_PRIORITY)] | UnsetType = UNSET
+    priority: (
+        Annotated[
+            int,
+            msgspec.Meta(ge=0, le=MAX_PRIORITY),
+            about("From 0 to 100. Lists show the tasks with higher numbers first."),
+        ]
+        | UnsetType
+    ) = UNSET
     replace_candidate: Annotated[CandidateReplacement, about("Needs `tasks:manage`.", since="1.9.0")] | None = None
 
 
@@ -72,7 +79,7 @@ class TaskCompletion(Input, kw_only=True):
 class ChangedTask(TypedDict):
     """The change is on disk."""
 
-    key: str
+    key: Annotated[str, about("The user task's key, by which routes name it.")]
 
 
 async def read_open_task(request: ViewRequest, action: TaskAction = TaskAction.READ) -> TaskContent:

@@ -28,37 +28,37 @@ route = Router[ViewRequest](FIRST_TASK_QUEUES, spread=Spread.BY_KEY, scopes=(Sco
 class NewTaskComment(Input, kw_only=True):
     """A plain text."""
 
-    text: CommentText
+    text: Annotated[CommentText, about("What to say. Whoever sees the task reads it as plain text.")]
 
 
 class TaskCommentChoice(Input, kw_only=True):
     """One of a task's comments."""
 
-    id: Key
+    id: Annotated[Key, about("Which of the task's comments is meant.")]
 
 
 class TaskCommentUpdate(TaskCommentChoice, kw_only=True):
     """A comment's new text."""
 
-    text: CommentText
+    text: Annotated[CommentText, about("Replaces what the comment says.")]
 
 
 class Authored(TypedDict):
     """Who has written something, and when."""
 
-    actor_id: str | None
+    actor_id: Annotated[str | None, about("The id of the user or credential that wrote it. Null if that is not known.")]
     author: NotRequired[Annotated[str, about("In a task's form: a member's address, or a credential's name.")]]
-    is_mine: bool
-    written_at: datetime
+    is_mine: Annotated[bool, about("Whether the caller has written it.")]
+    written_at: Annotated[datetime, about("When it was saved.")]
 
 
 class TaskComment(Authored):
     """A comment on a task."""
 
-    id: str
-    text: str
-    is_edited: bool
-    may_delete: bool
+    id: Annotated[str, about("Identifies the comment in the routes that change or delete it.")]
+    text: Annotated[str, about("What its author has said. Show it as plain text.")]
+    is_edited: Annotated[bool, about("Whether its author has changed it since it was added.")]
+    may_delete: Annotated[bool, about("True for the caller's own comments, and for all with `tasks:manage`.")]
 
 
 @route("POST", "tasks/{task_key}/comments")

@@ -49,8 +49,8 @@ class NewTaskDraft(TaskDraftCondition, kw_only=True):
 class TaskDraft(Authored):
     """The unfinished entries of a task's form. The process does not see them."""
 
-    form_data: str
-    revision: str
+    form_data: Annotated[str, about("The changed fields that the form still takes, as a JSON object in a string.")]
+    revision: Annotated[str, about("Send it as `expected_revision`, so that you overwrite no later entries.")]
     is_partial: Annotated[bool, about("The form or its variables have changed, so it lacks what no longer fits.")]
 
 

@@ -25,27 +25,29 @@ route = Router[ViewRequest](FIRST_TASKS, spread=Spread.BY_KEY)
 class TaskDocument(TypedDict):
     """A file that a task's variables refer to."""
 
-    id: str
-    file_name: str
+    id: Annotated[str, about("The `documentId` by which the variables refer to it.")]
+    file_name: Annotated[str, about("The name under which the file was uploaded.")]
 
 
 class TaskVariable(TypedDict):
     """A variable that a task sees."""
 
-    name: str
+    name: Annotated[str, about("The variable's name, as expressions write it.")]
     value: Annotated[str, about("As JSON.")]
 
 
 class TaskForm(TypedDict):
     """All that a task's page shows."""
 
-    task: Task
-    form: ModelForm
+    task: Annotated[Task, about("The user task, and what the caller may do with it.")]
+    form: Annotated[ModelForm, about("What the assignee fills in.")]
     variables: Annotated[list[TaskVariable], about("Those that the form uses, or all if the task has none here.")]
     has_all_values: Annotated[bool, about("The history may lack some of an ended task's.")]
-    documents: list[TaskDocument]
-    comments: NotRequired[list[TaskComment]]
-    draft: NotRequired[TaskDraft | None]
+    documents: Annotated[list[TaskDocument], about("The files that the task's variables refer to.")]
+    comments: NotRequired[Annotated[list[TaskComment], about("What people have written about the task.")]]
+    draft: NotRequired[
+        Annotated[TaskDraft | None, about("The unfinished entries of the form. Null if there are none.")]
+    ]
     list_revisions: NotRequired[
         Annotated[dict[str, str], about("Send it as `$lists` in `form_data`, so that a changed list is noticed.")]
     ]

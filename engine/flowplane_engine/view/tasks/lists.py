@@ -105,31 +105,35 @@ class TaskQuery(PageQuery, kw_only=True):
 class Task(TypedDict):
     """A user task, and what the caller may do with it."""
 
-    key: str
-    name: str
-    element_id: str
-    element_key: str
-    instance_key: str
-    definition_key: str
-    process_id: str
-    process_name: str
+    key: Annotated[str, about("The user task's key, by which routes name it.")]
+    name: Annotated[str, about("What the task is called, or its element's id if it has no name.")]
+    element_id: Annotated[str, about("The element's id in its model.")]
+    element_key: Annotated[str, about("The key of the element instance, which is one pass through the element.")]
+    instance_key: Annotated[str, about("The process instance to which it belongs.")]
+    definition_key: Annotated[str, about("The key of the process's version.")]
+    process_id: Annotated[str, about("The process's id in its model.")]
+    process_name: Annotated[str, about("The process's name, or its id if it has none.")]
     business_key: Annotated[str | None, about("Of its instance. Whoever sees the task sees this too.")]
     state: Annotated[str, about("`open`, `completed` or `cancelled`.")]
     is_native: Annotated[bool, about("Otherwise it is a job, which a worker can also complete.")]
-    assignee: str | None
-    candidate_groups: list[str]
-    candidate_users: list[str]
-    priority: int
-    created_at: datetime
-    due_at: datetime | None
-    follow_up_at: datetime | None
-    ended_at: datetime | None
-    is_mine: bool
-    may_claim: bool
-    may_complete: bool
-    may_change: bool
+    assignee: Annotated[str | None, about("Who works on the task. Null while nobody does.")]
+    candidate_groups: Annotated[list[str], about("The names of the groups whose members may claim it.")]
+    candidate_users: Annotated[list[str], about("The people who may claim it.")]
+    priority: Annotated[int, about("From 0 to 100. Lists show the tasks with higher numbers first.")]
+    created_at: Annotated[datetime, about("When the instance reached the task.")]
+    due_at: Annotated[datetime | None, about("From this time on, it is overdue. Null if it has no due date.")]
+    follow_up_at: Annotated[
+        datetime | None, about("Until this time, it counts as postponed. It can still be completed.")
+    ]
+    ended_at: Annotated[datetime | None, about("When it was completed or cancelled. Null while it is open.")]
+    is_mine: Annotated[bool, about("Whether the caller is its assignee.")]
+    may_claim: Annotated[bool, about("Whether the caller can become its assignee now.")]
+    may_complete: Annotated[bool, about("Whether it is open, and the caller has the right to complete it.")]
+    may_change: Annotated[
+        bool, about("Whether the caller may release it, hand it over, or set its dates and priority.")
+    ]
     columns: NotRequired[Annotated[list[TaskColumn], about("Those that a list was asked for.")]]
-    comment_count: NotRequired[int]
+    comment_count: NotRequired[Annotated[int, about("How many comments people have written about it.")]]
     is_suspended: NotRequired[Annotated[bool, about("Nobody can claim or complete it until its instance is resumed.")]]
     has_draft: NotRequired[Annotated[bool, about("Unfinished entries are kept for its form.")]]
 

@@ -45,29 +45,29 @@ class TaskColumnChoice(Input, kw_only=True):
 class TaskColumns(TypedDict):
     """The columns that you have chosen."""
 
-    columns: list[str]
+    columns: Annotated[list[str], about("The variables or paths that your task lists show.")]
 
 
 class TaskProcess(TypedDict):
     """A process that has tasks for you."""
 
-    process_id: str
-    name: str
+    process_id: Annotated[str, about("The process's id in its model.")]
+    name: Annotated[str, about("The process's name, for people.")]
 
 
 class TaskField(TypedDict):
     """A field of a task's form, whose name can be a column."""
 
-    name: str
-    label: str
+    name: Annotated[str, about("The variable or path that the field fills.")]
+    label: Annotated[str, about("What the form calls the field, for people.")]
 
 
 class TaskOptions(TaskColumns):
     """Your columns, and the processes and variables of your latest tasks."""
 
-    processes: list[TaskProcess]
-    variable_names: list[str]
-    fields: NotRequired[list[TaskField]]
+    processes: Annotated[list[TaskProcess], about("The processes of your latest tasks, for a filter.")]
+    variable_names: Annotated[list[str], about("The variables and paths of those tasks that can be columns.")]
+    fields: NotRequired[Annotated[list[TaskField], about("The forms' labels for those variables.")]]
 
 
 class _View(ReadSide, Protocol):

@@ -51,12 +51,12 @@ class NewValueErasure(Input, kw_only=True):
 class ErasedCounts(TypedDict):
     """What the view had when the erasure was requested."""
 
-    instance_count: int
-    running_count: int
-    message_count: int
-    event_count: int
-    case_count: int
-    document_count: int
+    instance_count: Annotated[int, about("The process instances that the erasure covers.")]
+    running_count: Annotated[int, about("Those of them that were still running.")]
+    message_count: Annotated[int, about("The published messages that the erasure covers.")]
+    event_count: Annotated[int, about("The outside events that the erasure covers.")]
+    case_count: Annotated[int, about("The monitors' cases that the erasure covers.")]
+    document_count: Annotated[int, about("The uploaded files that the erasure covers.")]
     evaluation_count: NotRequired[Annotated[int, about("Direct evaluations of decisions, from engine 1.8.0 on.")]]
 
 
@@ -72,7 +72,7 @@ class ErasurePreview(ErasedCounts):
 class RemainingBackups(TypedDict):
     """What the backup store may still have of the data. A restore erases it again."""
 
-    is_clean: bool
+    is_clean: Annotated[bool, about("True once neither the cluster's files nor a backup has the data.")]
     clean_at: Annotated[datetime | None, about("When all that expires by itself is expected to be gone.")]
     expiring_count: Annotated[int, about("The backups that the schedule will delete.")]
     to_delete: Annotated[list[str], about("The ids of the backups that stay until you delete them.")]
@@ -81,12 +81,12 @@ class RemainingBackups(TypedDict):
 class ErasureReport(ErasedCounts):
     """An erasure's progress. It does not say what was erased."""
 
-    id: str
+    id: Annotated[str, about("Identifies the erasure in routes.")]
     change_count: NotRequired[Annotated[int, about("Only if it has erased the values of entries in the change log.")]]
     state: Annotated[str, about("`erasing`, then `erased` from the view, and `clean` when no file has it.")]
-    requested_by: str
-    created_at: datetime
-    erased_at: datetime | None
+    requested_by: Annotated[str, about("Who has asked for the erasure.")]
+    created_at: Annotated[datetime, about("When the erasure was requested.")]
+    erased_at: Annotated[datetime | None, about("When the view no longer had the data. Null until then.")]
     log_clean_at: Annotated[datetime, about("An estimate until the state is `clean`.")]
     notes: Annotated[list[str], about("What the erasure waits for, and what it does not reach.")]
     backups: NotRequired[Annotated[RemainingBackups, about("Only Flowplane's API adds this, with `clusters:read`.")]]
@@ -95,5 +95,5 @@ class ErasureReport(ErasedCounts):
 class ErasureReports(TypedDict):
     """All erasures, the newest first."""
 
-    items: list[ErasureReport]
-    total: int
+    items: Annotated[list[ErasureReport], about("The erasures, the newest first.")]
+    total: Annotated[int, about("How many there are in all.")]

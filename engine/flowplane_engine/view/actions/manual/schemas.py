@@ -42,8 +42,8 @@ class StepResult(Repeatable, kw_only=True):
 class InstanceStart(StepResult, kw_only=True):
     """A new instance of a version, or of a process's latest one."""
 
-    definition_key: Key | None = None
-    process_id: str = ""
+    definition_key: Annotated[Key | None, about("The version to start. Give this or `process_id`.")] = None
+    process_id: Annotated[str, about("Starts the latest version of this process.")] = ""
     form_data: FormData = ""
     validate_form: ValidateForm = False
     business_key: Annotated[str, msgspec.Meta(max_length=256), about("Clients see it as `businessId`.", blank=True)] = (
@@ -57,13 +57,17 @@ class InstanceStart(StepResult, kw_only=True):
 class SignalToBroadcast(StepResult, kw_only=True):
     """A signal."""
 
-    name: _Name
+    name: Annotated[_Name, about("The name that the model's events wait for.")]
 
 
 class MessageToPublish(SignalToBroadcast, kw_only=True):
     """A message."""
 
-    correlation_key: Annotated[str, msgspec.Meta(max_length=1000), about(blank=True, exact=True)] = ""
+    correlation_key: Annotated[
+        str,
+        msgspec.Meta(max_length=1000),
+        about("Selects the instances that wait with exactly this key.", blank=True, exact=True),
+    ] = ""
     time_to_live_seconds: Annotated[
         int, msgspec.Meta(ge=0, le=365 * 86400), about("How long it is kept for later instances. 0 by default.")
     ] = 0
@@ -72,15 +76,15 @@ class MessageToPublish(SignalToBroadcast, kw_only=True):
 class StepFailure(Repeatable, kw_only=True):
     """A job's failure."""
 
-    message: _Reason = ""
+    message: Annotated[_Reason, about("Why the job has failed. An incident shows it.")] = ""
     retries: Annotated[int, msgspec.Meta(ge=0, le=1000), about("The default, 0, raises an incident.")] = 0
 
 
 class StepError(StepResult, kw_only=True):
     """A BPMN error."""
 
-    code: _Name
-    message: _Reason = ""
+    code: Annotated[_Name, about("Selects the error event that catches it.")]
+    message: Annotated[_Reason, about("What has gone wrong, for people.")] = ""
 
 
 class AwaitedQuery(Input, kw_only=True):
@@ -92,23 +96,23 @@ class AwaitedQuery(Input, kw_only=True):
 class NearMatch(TypedDict):
     """A correlation key that was sent, and a similar or equal one that an instance waits with."""
 
-    sent: str
-    awaited: str
+    sent: Annotated[str, about("The correlation key of a published message.")]
+    awaited: Annotated[str, about("The similar or equal key with which an instance waits.")]
 
 
 class AwaitedEvents(TypedDict):
     """The first names that anything waits for, and the first keys for one message."""
 
-    message_names: list[str]
-    signal_names: list[str]
-    correlation_keys: list[str]
-    near_matches: list[NearMatch]
+    message_names: Annotated[list[str], about("The messages for which something waits.")]
+    signal_names: Annotated[list[str], about("The signals for which something waits.")]
+    correlation_keys: Annotated[list[str], about("The keys with which instances wait for the requested message.")]
+    near_matches: Annotated[list[NearMatch], about("Keys that were sent, and that resemble an awaited one.")]
 
 
 class AffectedInstance(TypedDict):
     """The instance that was started or continued."""
 
-    instance_key: str
+    instance_key: Annotated[str, about("The process instance that was started or continued.")]
 
 
 class ReachedInstances(TypedDict):
@@ -121,59 +125,65 @@ class StartEvent(TypedDict):
     """One way to start a process."""
 
     kind: Annotated[str, about("`none`, `message`, `signal`, `timer` or `conditional`.")]
-    element_id: str
-    element_name: str
+    element_id: Annotated[str, about("The element's id in its model.")]
+    element_name: Annotated[str, about("The element's name, for people.")]
     name: Annotated[str, about("That of the message or signal.")]
 
 
 class StartOptions(TypedDict):
     """How a version starts."""
 
-    process_id: str
-    version: int
-    start_events: list[StartEvent]
-    form: ModelForm
+    process_id: Annotated[str, about("The process's id in its model.")]
+    version: Annotated[int, about("The number of the process's version.")]
+    start_events: Annotated[list[StartEvent], about("The ways in which this version can start.")]
+    form: Annotated[ModelForm, about("What a person fills in to start it.")]
     variable_names: Annotated[list[str], about("What the model and its decisions read, and do not write.")]
 
 
 class WaitingStep(TypedDict):
     """Something that an instance waits for."""
 
-    key: str
+    key: Annotated[str, about("Identifies the job, timer or subscription in the routes that continue it.")]
     kind: Annotated[str, about("`job`, `user_task`, `message`, `signal`, `timer` or `condition`.")]
-    instance_key: str
-    element_key: str
-    definition_key: str
-    process_name: str
-    element_id: str
-    element_name: str
+    instance_key: Annotated[str, about("The instance that waits, which may be a called one.")]
+    element_key: Annotated[str, about("The key of the element instance, which is one pass through the element.")]
+    definition_key: Annotated[str, about("The key of the process's version.")]
+    process_name: Annotated[str, about("The process's name, for people.")]
+    element_id: Annotated[str, about("The element's id in its model.")]
+    element_name: Annotated[str, about("The element's name, for people.")]
     owner_name: Annotated[str | None, about("The activity, gateway or scope at which an event can occur.")]
-    name: str
-    correlation_key: str | None
-    state: str | None
-    due_at: datetime | None
-    worker: str | None
-    listener_event: str | None
+    name: Annotated[str, about("What it waits for, such as the job's type or the message's name.")]
+    correlation_key: Annotated[str | None, about("The correlation key that a message must have. Null for other waits.")]
+    state: Annotated[
+        str | None, about("A job's state, such as `ready`. A timer or event is `held` while it must wait its turn.")
+    ]
+    due_at: Annotated[
+        datetime | None, about("When a timer fires, or when a job next changes by itself. Otherwise null.")
+    ]
+    worker: Annotated[str | None, about("The worker that took the job last. Null if none has.")]
+    listener_event: Annotated[str | None, about("The event of the listener whose job this is. Null for any other.")]
 
 
 class WaitingStepDetail(WaitingStep):
     """A waiting step, with suggestions from its model."""
 
-    variable_names: list[str]
-    error_codes: list[str]
+    variable_names: Annotated[
+        list[str], about("Up to 20 variables that the model reads and does not write, as suggestions.")
+    ]
+    error_codes: Annotated[list[str], about("Up to 20 codes of the BPMN errors in the model's file.")]
 
 
 class WaitingSteps(TypedDict):
     """The first waits of an instance and of those that it has called."""
 
-    items: list[WaitingStep]
-    has_more: bool
+    items: Annotated[list[WaitingStep], about("What the instance and those that it has called wait for.")]
+    has_more: Annotated[bool, about("True if further waits are left out.")]
 
 
 class WaitRelease(Input, kw_only=True):
     """The timers or backlogs to release, among those that show as waiting for another partition."""
 
-    process_id: _Name
+    process_id: Annotated[_Name, about("The process whose timers or backlogs are released.")]
     element_id: Annotated[
         str, msgspec.Meta(max_length=1000), about("Only those of the problem at this element.", blank=True)
     ] = ""
@@ -183,7 +193,7 @@ class WaitRelease(Input, kw_only=True):
 class ReleasedWaits(TypedDict):
     """What a release has done."""
 
-    count: int
+    count: Annotated[int, about("How many were released, or would be.")]
     remaining_count: Annotated[int, about("How many still wait. Repeat the request to release them.")]
     silent_cells: Annotated[list[int], about("The cells that have not answered. The counts leave them out.")]
 
@@ -191,6 +201,6 @@ class ReleasedWaits(TypedDict):
 class SampleShop(TypedDict):
     """The sample shop."""
 
-    is_present: bool
-    process_id: str
-    monitor_id: str | None
+    is_present: Annotated[bool, about("Whether the cluster has any of the sample's models, instances or its monitor.")]
+    process_id: Annotated[str, about("The sample's main process.")]
+    monitor_id: Annotated[str | None, about("The sample's monitor. Null if it has none.")]

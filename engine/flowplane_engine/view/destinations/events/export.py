@@ -49,7 +49,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     first_release: ClassVar[str] = "1.6.0"
     max_count: ClassVar[int] = 5
 
-    destination: EventsDestination
+    destination: Annotated[EventsDestination, about("The webhook or the Kafka topic that gets the events.")]
     types: Annotated[_Names, about("Such as `instance.completed` or `incident.*`. All by default.")] = ()
     processes: Annotated[_Names, about("Their ids. All by default.")] = ()
     includes_history: Annotated[bool, about("Begin with what the history already has.")] = False

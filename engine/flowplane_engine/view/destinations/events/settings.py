@@ -60,7 +60,9 @@ class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         ),
     ] = ""
     ca_certificate: Certificate = ""
-    kafka: KafkaConnection | None = None
+    kafka: Annotated[KafkaConnection | None, about("How to reach the Kafka that has `topic`. Give this or `url`.")] = (
+        None
+    )
     topic: Annotated[_Text, about("Of that Kafka.", blank=True)] = ""
 
     def __repr__(self) -> str:

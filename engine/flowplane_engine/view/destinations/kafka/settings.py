@@ -67,19 +67,19 @@ def _added(description: str, **keywords: bool) -> msgspec.Meta:
 
 
 class _ShownIfSet(TypedDict, total=False):
-    oauth_token_origin: str
-    oauth_scope: str
-    oauth_audience: str
-    aws_region: str
-    client_certificate_expires_at: datetime
+    oauth_token_origin: Annotated[str, about("The scheme and host of the OAuth token URL.")]
+    oauth_scope: Annotated[str, about("What the OAuth client asks for, separated by spaces.")]
+    oauth_audience: Annotated[str, about("For whom the OAuth client asks its tokens to be issued.")]
+    aws_region: Annotated[str, about("The region for which requests to Amazon MSK are signed.")]
+    client_certificate_expires_at: Annotated[datetime, about("When the certificate for mutual TLS stops being valid.")]
 
 
 class Kafka(_ShownIfSet):
     """A Kafka, without its credentials."""
 
-    bootstrap_servers: str
-    tls: bool
-    sasl_mechanism: str | None
+    bootstrap_servers: Annotated[str, about("`HOST:PORT`, separated by commas.")]
+    tls: Annotated[bool, about("Whether connections are encrypted.")]
+    sasl_mechanism: Annotated[str | None, about("How the cluster signs in, such as `PLAIN`. Null without SASL.")]
 
 
 # Without the defaults, release 1.6.0 can read a setting that uses no later member.

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Self
+from typing import TYPE_CHECKING, Annotated, ClassVar, Self
 
 from msgspec.structs import replace
 
 from flowplane_engine.protocol.routes.changes import (
     merge,
 )
-from flowplane_engine.protocol.types import Json
+from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.view.destinations.base.export import Export
 from flowplane_engine.view.destinations.search.settings import SearchDestination, ShownDestination
 from flowplane_shared.addresses import check_url
@@ -28,7 +28,7 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
 
     first_release: ClassVar[str] = "1.5.0"
 
-    destination: SearchDestination
+    destination: Annotated[SearchDestination, about("The search server that gets the documents.")]
 
     def clean(self, networks: Sequence[str]) -> SearchExport:
         """Raises `ValueError`."""

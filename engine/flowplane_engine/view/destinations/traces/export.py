@@ -35,7 +35,7 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
 
     first_release: ClassVar[str] = "1.6.0"
 
-    destination: TracesDestination
+    destination: Annotated[TracesDestination, about("The collector that gets the traces.")]
     includes_variables: Annotated[bool, about(internal=True)] = False
     # It applies to the instances whose caller does not decide.
     sampling: Annotated[

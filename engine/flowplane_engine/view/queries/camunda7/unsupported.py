@@ -33,14 +33,14 @@ class UnsupportedCall(TypedDict):
         str | None, about("Such as `GET /user/{id}/profile`. Null for paths that Camunda 7 lacks too.")
     ]
     count: Annotated[int, about("It may be inexact after a node has stopped.")]
-    first_called_at: datetime
-    last_called_at: datetime
+    first_called_at: Annotated[datetime, about("When a client first requested it, as far as that is kept.")]
+    last_called_at: Annotated[datetime, about("When a client most recently requested it.")]
 
 
 class UnsupportedCalls(TypedDict):
     """The operations that were called in the last 30 days, the latest first."""
 
-    items: list[UnsupportedCall]
+    items: Annotated[list[UnsupportedCall], about("One entry for each operation, the latest first.")]
 
 
 @route("GET", "unsupported-calls")
