@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
-from tenants.models import IdentityProvider, MemberGroup, ScimToken, ScimUser
+from tenants.models import IdentityProvider, MemberGroup, Organization, ScimToken, ScimUser
 from tenants.services.federation.external_ids import lasting_id_in
 from tenants.services.federation.links import count_links_by_name
 
@@ -66,6 +66,14 @@ def warn_of_tokens(tokens: Sequence[ScimToken]) -> dict[UUID, list[str]]:
     is_risky = any(token.limits is None for token in tokens) and _has_limited_groups(organization_id)
     of_all = _warn_of_external_ids(organization_id)
     return {it.pk: [_UNLIMITED_DIRECTORY, *of_all] if is_risky and it.limits is None else of_all for it in tokens}
+
+
+def list_organizations_known_by_name() -> list[Organization]:
+    """Return the organizations whose provider or directory identifies somebody only by a name. For the system role."""
+    found = {provider.organization_id for provider in IdentityProvider.objects.all() if count_links_by_name(provider)}
+    with_directory = set(ScimToken.objects.values_list("organization_id", flat=True))
+    found.update(filter(_warn_of_external_ids, with_directory - found))
+    return list(Organization.objects.filter(pk__in=found).order_by("name", "pk"))
 
 
 def _describe_remedy(provider: IdentityProvider) -> str:
