@@ -2,11 +2,22 @@
 
 from datetime import datetime
 from functools import cache
-from typing import Annotated, Any, Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
+from typing import Annotated, Any, ClassVar, Final, Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
 
 import msgspec
 
 _Item = TypeVar("_Item")
+_NOTHING: Final = msgspec.Meta()
+
+
+class Descriptions:
+    """Only the exported contract reads the members' descriptions, so a process that is short of memory drops them.
+
+    Attributes:
+        are_kept: applies to the schemas that are imported from then on.
+    """
+
+    are_kept: ClassVar[bool] = True
 
 
 def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
@@ -24,7 +35,9 @@ def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
         in_query: it is a parameter there, and not in the body.
         internal: clients cannot give it.
     """
-    return msgspec.Meta(description=description, extra_json_schema=keywords)
+    if Descriptions.are_kept:
+        return msgspec.Meta(description=description, extra_json_schema=keywords)
+    return msgspec.Meta(extra_json_schema=keywords) if keywords else _NOTHING
 
 
 ANY_OF = about("Repeat it for several.", several_since="1.7.0")

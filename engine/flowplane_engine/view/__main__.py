@@ -16,6 +16,7 @@ import msgspec
 
 from flowplane_engine.protocol.messages import EVENTS_FILE, FOLDER, ViewSettings
 from flowplane_engine.protocol.roles import Generation
+from flowplane_engine.protocol.types import Descriptions
 from flowplane_engine.support.redaction import describe_failure, start_logging
 from flowplane_engine.view.events.file import EventsDamaged
 from flowplane_engine.view.history.tables.database import is_damage
@@ -33,6 +34,7 @@ _NICENESS: Final = 1
 def load_code() -> type[ViewProcess]:
     """Import the view. What that creates lives as long as the process, so no garbage collection needs to visit it."""
     gc.disable()
+    Descriptions.are_kept = False
     from flowplane_engine.view.process import ViewProcess  # noqa: PLC0415
 
     gc.freeze()
