@@ -188,6 +188,8 @@ sleep:
   # The pod requests this share of its size's memory and CPU, and keeps its limit. Less than 100 overcommits the
   # machines. Flowplane applies it only to clusters that sleep when unused.
   requestPercent: 100
+  # Whether scheduling.keepSingleNodeInPlace applies. Flowplane turns it off only for clusters that sleep when unused.
+  keepInPlace: true
 
 # Adds a liveness probe, for platforms that require one. It restarts a node only after a day without a response.
 lenientProbes: false

@@ -44,7 +44,8 @@ spec:
   template:
     metadata:
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
-      {{- if and (.Values.scheduling).keepSingleNodeInPlace (not (include "engine-cluster.isReplicated" .)) }}
+      {{- $mayMove := eq (toString (.Values.sleep).keepInPlace) "false" }}
+      {{- if and (.Values.scheduling).keepSingleNodeInPlace (not $mayMove) (not (include "engine-cluster.isReplicated" .)) }}
       {{- $annotations = merge $annotations (dict "karpenter.sh/do-not-disrupt" "true" "cluster-autoscaler.kubernetes.io/safe-to-evict" "false") }}
       {{- end }}
       {{- range $name, $value := dict "digest" .Values.digest "release" .Values.release.version "data-epoch" .Values.dataEpoch "restore-from" .Values.restoreFrom }}

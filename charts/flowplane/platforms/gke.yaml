@@ -25,6 +25,8 @@ region:
   values:
     storage: {minimumMiB: 4096}
     scheduling: {keepSingleNodeInPlace: true}
+    # Autopilot starts a machine for a pod that it must not move, and a wake cannot wait for that.
+    sleep: {keepInPlace: false}
     # Autopilot raises small requests, and the raised requests must fit into the namespace's quota.
     quota: {extraCpuMillis: 500, extraMemoryMiB: 256}
     networkPolicy:

@@ -48,6 +48,8 @@ HELM_SECONDS = 20.0
 CACHE_SIZE = 64
 # Every cluster has these. Objects that are not rendered get pruned, so an incomplete chart would stop every engine.
 REQUIRED_KINDS = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)})
+# A region's own values under `sleep` apply only to clusters that sleep when unused. The others get these.
+_WITHOUT_SLEEP = {"requestPercent": 100, "keepInPlace": True}
 # Placeholders for cluster-specific values. None may contain another, or resemble anything else that is rendered.
 CLUSTER_ID = "5eed0f1a-0000-4000-8000-c1a57e21d000"
 SOURCE = "5eed0f1a-0000-4000-8000-bac0bac0bac0/1"
@@ -161,8 +163,10 @@ class Charts:
             "updateStrategy": "OnDelete",
             "podAnnotations": {SETTINGS_DIGEST: self._settings.start_digest},
         }
-        if not desired.sleeps_when_unused and value_at(self._settings.values, "sleep.requestPercent"):
-            fixed["sleep"] = {"requestPercent": 100}
+        if not desired.sleeps_when_unused:
+            changed = (name for name in _WITHOUT_SLEEP if value_at(self._settings.values, f"sleep.{name}") is not None)
+            if defaults := {name: _WITHOUT_SLEEP[name] for name in changed}:
+                fixed["sleep"] = defaults
         if desired.message_partitions:
             fixed["size"]["messagePartitions"] = desired.message_partitions
         if desired.size.cells > 1:

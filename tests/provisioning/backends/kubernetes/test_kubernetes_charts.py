@@ -168,3 +168,17 @@ def test_a_region_overcommits_only_the_clusters_that_may_sleep(sleeps: bool, cpu
 
     (engine,) = stateful_set["spec"]["template"]["spec"]["containers"]
     assert engine["resources"] == {"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": "640Mi"}}
+
+
+@pytest.mark.kubernetes
+@pytest.mark.parametrize(
+    ("sleeps", "values", "may_move"),
+    [(True, {"keepInPlace": False}, True), (False, {"keepInPlace": False}, False), (True, {}, False)],
+)
+def test_a_region_may_let_autoscalers_move_only_the_clusters_that_sleep(sleeps, values, may_move) -> None:
+    region = charts(sleep=values, scheduling={"keepSingleNodeInPlace": True}, image={"repository": IMAGE})
+
+    (stateful_set,) = region.render_stateful_sets(RenderInput(replace(DESIRED, sleeps_when_unused=sleeps)))
+
+    annotations = stateful_set["spec"]["template"]["metadata"]["annotations"]
+    assert ("cluster-autoscaler.kubernetes.io/safe-to-evict" not in annotations) is may_move
