@@ -36,7 +36,7 @@ signIn: {operatorMfa: false}
 backupStore: {enabled: true, bucket: flowplane-backups}
 web: {replicas: 1}
 worker: {replicas: 1}
-waker: {enabled: true, replicas: 1, memoryMiB: 128, headroomPodCpuMillis: 50}
+waker: {enabled: true, replicas: 1, memoryMiB: 128}
 
 networkPolicy:
   kubernetesApi: {anyAddress: true}

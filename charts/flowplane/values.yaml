@@ -184,11 +184,12 @@ waker:
   # (docs/admin/sleeping-clusters.md). It has an effect only with edge.enabled and rbac.create.
   enabled: false
   replicas: 2
-  # Placeholder pods keep this share of the sleepers' memory free for their wakes. 0 turns them off.
+  # In each zone, placeholder pods keep room for this share of the sleepers, and at least for the largest one. Each has
+  # a small disk, which holds a slot on its machine. 0 turns them off.
   headroomPercent: 5
-  # What one placeholder requests. It should be at least what your usual sleeper does.
-  headroomPodMiB: 640
-  headroomPodCpuMillis: 200
+  # A placeholder requests what a sleeper does, but at least this. Raise it if your platform adds sidecars to engines.
+  headroomPodMiB: 32
+  headroomPodCpuMillis: 10
   memoryMiB: 256
   cpuMillis: 20
   resources: {}

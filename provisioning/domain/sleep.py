@@ -24,6 +24,8 @@ class Room(StrEnum):
     MEMORY = "memory"
     CPU = "cpu"
     DISK_SLOT = "disk_slot"
+    # Some machines lack a slot for a disk, and the others lack memory or CPU.
+    SLOT_BESIDE_ROOM = "disk_slot_beside_room"
     POD_SLOT = "pod_slot"
     QUOTA = "quota"
 

@@ -35,9 +35,16 @@ logger = logging.getLogger(__package__)
 WAKING = "The cluster is waking up."
 # What is missing, and what an operator can do about it.
 _MISSING_ROOM = {
-    sleep.Room.MEMORY: ("memory", "Suspend another cluster, or give the region more memory."),
-    sleep.Room.CPU: ("CPU", "Suspend another cluster, or add a machine."),
+    sleep.Room.MEMORY: (
+        "memory",
+        "Suspend another cluster, or give the region more memory. With zones, do so in that of its volume.",
+    ),
+    sleep.Room.CPU: ("CPU", "Suspend another cluster, or add a machine, in the zone of its volume."),
     sleep.Room.DISK_SLOT: ("machine that can attach another disk", "Add a machine in the zone of its volume."),
+    sleep.Room.SLOT_BESIDE_ROOM: (
+        "machine with both enough room and a slot for another disk",
+        "Add a machine in the zone of its volume.",
+    ),
     sleep.Room.POD_SLOT: ("machine with room for another pod", "Add a machine in the zone of its volume."),
     sleep.Room.QUOTA: ("quota left", "Raise the quota that refuses its pod."),
 }

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from pathlib import Path
 from shutil import which
 from tempfile import TemporaryDirectory
@@ -31,10 +30,6 @@ CLUSTERS = sized(10, tiny=2)
 SLEEPERS = sized(8, tiny=1)
 # The goal for each `sleep.requestPercent`.
 GOALS = {100: 0.25, 25: 0.1}
-# A tenth of the default, so that ten clusters get the headroom that each ten of a hundred would.
-_PLACEHOLDERS = "--set waker.headroomPodMiB=64"
-# The waker scales the placeholders every 15 s.
-_SETTLE_SECONDS = 20
 
 
 class _Reserved(NamedTuple):
@@ -62,8 +57,7 @@ def _measure(kubernetes: Kubernetes, owner: Customer) -> _Reserved:
     for cluster in clusters[:SLEEPERS]:
         cluster.doze_after(SOON_SECONDS)
     put_to_sleep(*clusters[:SLEEPERS])
-    time.sleep(_SETTLE_SECONDS)
-    flowplane.kubectl("rollout", "status", f"deployment/{HEADROOM}", "--timeout=300s")
+    poll_slowly(lambda: _read_mib(kubernetes, HEADROOM) > 0)
     assert sum(cluster.is_ready for cluster in clusters) == CLUSTERS - SLEEPERS
     reserved = _Reserved(awake_mib, _read_mib(kubernetes, ENGINE), _read_mib(kubernetes, HEADROOM))
     for cluster in clusters:
@@ -76,11 +70,11 @@ def _main() -> None:
     kubernetes = marked_cluster()
     helm = which("helm")
     assert helm is not None, "the testbed provides helm"
-    with TemporaryDirectory() as home, installed_trial(kubernetes, helm, Path(home), _PLACEHOLDERS) as terminal:
+    with TemporaryDirectory() as home, installed_trial(kubernetes, helm, Path(home)) as terminal:
         owner = sign_up()
         run_sql(kubernetes.inside("flowplane"), "UPDATE billing_plan SET max_clusters = 100, max_memory_mib = NULL")
         results = {100: _measure(kubernetes, owner)}
-        terminal.run(f"{commands.UPGRADE.strip()} {_PLACEHOLDERS} --set region.values.sleep.requestPercent=25")
+        terminal.run(f"{commands.UPGRADE.strip()} --set region.values.sleep.requestPercent=25")
         # A worker of the earlier values would still give full requests.
         poll_slowly(lambda: "deletionTimestamp" not in str(kubernetes.inside("flowplane").get("pods")))
         poll_slowly(is_console_served)
@@ -93,7 +87,7 @@ def _main() -> None:
         ratio = (reserved.engines_mib + reserved.headroom_mib) / baseline_mib
         figures = f"{reserved.engines_mib:,} MiB | {reserved.headroom_mib:,} MiB | {ratio:.2f}x"
         print(f"| {percent} | {figures} | {judge_at_most(ratio, GOALS[percent], 'x')} |")
-    print(f"\nThe placeholders are scaled down to this small region, with `{_PLACEHOLDERS}`.")
+    print("\nThe goals are for 100 clusters. So few sleepers get a whole placeholder, which is more than their share.")
     print(f"The trial's waker reserves another {waker_mib} MiB, whatever the number of clusters.")
 
 

@@ -94,7 +94,7 @@ class StandIn:
     def _request(self, method: str, path: str, body: Object | None = None) -> Any:
         content_type = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
         data = None if body is None else json.dumps(body).encode()
-        url = f"{self._server}/api/v1/{path}"
+        url = self._server + (path if path.startswith("/") else f"/api/v1/{path}")
         request = urllib.request.Request(url, data, {"Content-Type": content_type}, method=method)
         try:
             with self._opener.open(request, timeout=30) as response:

@@ -102,6 +102,16 @@ flowplane-{{ .Release.Namespace }}
 {{ if and (.Values.waker).enabled (.Values.edge).enabled .Values.rbac.create (include "flowplane.runsEngines" .) }}yes{{ end }}
 {{- end }}
 
+{{/* Whether the waker keeps room for wakes. */}}
+{{- define "flowplane.hasHeadroom" -}}
+{{ if and (include "flowplane.hasWaker" .) (.Values.waker).headroomPercent }}yes{{ end }}
+{{- end }}
+
+{{/* A placeholder's disk is as large as the smallest engine's, which the StorageClass is known to accept. */}}
+{{- define "flowplane.headroomDiskMiB" -}}
+{{ max 2560 (int ((.Values.region.values).storage).minimumMiB) }}
+{{- end }}
+
 {{/* A process's `resources`, with its cpuMillis and memoryMiB as defaults. */}}
 {{- define "flowplane.resources" -}}
 {{- /* A limit below the request would be refused. */ -}}

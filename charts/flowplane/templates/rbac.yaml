@@ -33,6 +33,12 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [list, patch, delete]
+  {{- if include "flowplane.hasHeadroom" . }}
+  # A new cluster's claims are created before its StatefulSet, to find out whether their disks fit.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [create]
+  {{- end }}
   # The engine's management interface, which no network policy opens: GET and POST.
   - apiGroups: [""]
     resources: [pods/proxy]

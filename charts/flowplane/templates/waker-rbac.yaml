@@ -1,7 +1,7 @@
 {{- if include "flowplane.hasWaker" . }}
 {{- $name := printf "%s-waker" (include "flowplane.clusterWide" .) }}
 {{- $metadata := include "flowplane.labelsAndAnnotations" (dict "root" . "component" "rights") }}
-# The waker reads no Secret and reaches no engine.
+# The waker reads no Secret and reaches no engine. Its rights for placeholders are in headroom-rbac.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -32,32 +32,6 @@ subjects:
   - kind: ServiceAccount
     name: waker
     namespace: {{ .Release.Namespace }}
-{{- if .Values.waker.headroomPercent }}
-{{- $local := include "flowplane.metadata" (dict "root" . "component" "rights" "name" "waker") }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  {{- $local | nindent 2 }}
-rules:
-  - apiGroups: [apps]
-    resources: [deployments/scale]
-    resourceNames: [headroom]
-    verbs: [patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  {{- $local | nindent 2 }}
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: waker
-subjects:
-  - kind: ServiceAccount
-    name: waker
-    namespace: {{ .Release.Namespace }}
-{{- end }}
 ---
 # The ClusterRole alone would let it stop every engine.
 apiVersion: admissionregistration.k8s.io/v1

@@ -34,6 +34,8 @@ spec:
             - --max-held={{ div $connections (mul 4 $waker.replicas) | min (mul 32 $waker.memoryMiB) | max 1 }}
             - --headroom-percent={{ int $waker.headroomPercent }}
             - --headroom-pod-mib={{ int $waker.headroomPodMiB }}
+            - --headroom-pod-cpu-millis={{ int $waker.headroomPodCpuMillis }}
+            - --headroom-disk-mib={{ include "flowplane.headroomDiskMiB" . }}
           ports:
             - {name: edge, containerPort: 1080, protocol: TCP}
             - {name: metrics, containerPort: 9090, protocol: TCP}

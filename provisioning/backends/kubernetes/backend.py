@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
@@ -22,7 +22,7 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.kubernetes import apply, fence, reservation, sleep, system
+from provisioning.backends.kubernetes import apply, fence, new_clusters, reservation, sleep, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
@@ -227,6 +227,8 @@ class KubernetesBackend:
         fenced = self._writer.acquire(desired, fencing_token)
         if (workload := read_workload(self._api, desired.cluster_id)).has_woken:
             apply.patch_stateful_set(self._api, fenced, workload, {WAKE_AT: None}, replicas=workload.replicas)
+        if workload.stateful_set is None:
+            new_clusters.delete_trials(self._api, fenced)
         reservation.delete_placeholders(self._api, fenced)
         fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: None})
 
@@ -236,17 +238,17 @@ class KubernetesBackend:
         A StatefulSet has no gaps, so any missing node with a lower id is started too.
 
         Raises:
-            NoCapacity: an object exceeds a quota in the region.
+            NoCapacity: an object exceeds a quota in the region, or a new cluster would take the room for wakes.
             Fenced: a newer reconciliation has taken over.
             Permanent: the failure needs manual intervention.
         """
         # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
-        sleep.require_headroom(self._api, self._settings.waker_namespace, desired)
         fenced = self._writer.acquire_or_create(desired, fencing_token)
         needed = max(nodes, default=0) + 1
         if fenced.is_new:
-            self._writer.apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
+            with self._admit(desired, fenced, Workload()):
+                self._writer.apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
             return
         workload = read_workload(self._api, desired.cluster_id)
         require_safe_start(desired, workload)
@@ -255,10 +257,20 @@ class KubernetesBackend:
         ending = [node_id + 1 for node_id in workload.live_pods if node_id in desired.node_ids]
         replicas = max(workload.replicas_to_keep(desired), needed, *ending)
         starts = max(workload.starts + is_start, 1)
-        finalized = self._writer.apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
+        with self._admit(desired, fenced, workload):
+            finalized = self._writer.apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
         if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:
             apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
+
+    def _admit(
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload
+    ) -> AbstractContextManager[None]:
+        if workload.stateful_set is not None or workload.pods:
+            return nullcontext()
+        inputs = workload.render_input(desired, desired.size.nodes)
+        render = partial(self._charts.render, inputs, ClusterSecrets(KeyPair(b"", b""), ""))
+        return new_clusters.admitted(self._api, self._settings.waker_namespace, desired, fenced, render)
 
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, and prunes those that are not desired. Raises like `start`."""

@@ -28,7 +28,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     meta,
     name_in,
 )
-from provisioning.backends.kubernetes.objects.names import CLAIM_PREFIX, COMPONENT, ENGINE, labels_of
+from provisioning.backends.kubernetes.objects.names import CLAIM_PREFIX, COMPONENT, ENGINE, PLACEHOLDER, labels_of
 from provisioning.backends.kubernetes.objects.pods import Pod, format_message, parse_time
 from provisioning.backends.kubernetes.workload import requested_by
 from provisioning.errors import NoCapacity, ReleaseUnavailable, ResizeFailed
@@ -42,7 +42,6 @@ PULL_SECONDS = 90.0
 START_SECONDS = 600.0
 _COMPONENT = "reservation"
 _SELECTOR = f"{COMPONENT}={_COMPONENT}"
-_PLACEHOLDER = "flowplane.dev/placeholder"
 # Enough for the container runtime to start a process.
 _MIN_MEMORY_MIB = 16
 _POD_QUOTAS = ("pods", "requests.cpu", "requests.memory", "limits.memory")
@@ -134,7 +133,7 @@ def _reserve_added_nodes(api: Api, fenced: FencedNamespace, replacement: Replace
     placeholders = api.get(STATEFUL_SET, fenced.namespace, name) or api.create(
         STATEFUL_SET, fenced.namespace, _stateful_set(fenced, replacement, name, spec, count)
     )
-    pods = [Pod(found) for found in api.find(POD, fenced.namespace, selector=f"{_PLACEHOLDER}={name}").items]
+    pods = [Pod(found) for found in api.find(POD, fenced.namespace, selector=f"{PLACEHOLDER}={name}").items]
     if sum(bool(pod.machine) for pod in pods) == count:
         return ""
     seconds, refusal = (api.now - parse_time(str(meta(placeholders)["creationTimestamp"]))).total_seconds(), ""
@@ -221,7 +220,7 @@ def _placeholder(fenced: FencedNamespace, replacement: Replacement, *, is_beside
 
 
 def _stateful_set(fenced: FencedNamespace, replacement: Replacement, name: str, spec: Object, count: int) -> Object:
-    own = {**labels_of(fenced.cluster_id, _COMPONENT), _PLACEHOLDER: name}
+    own = {**labels_of(fenced.cluster_id, _COMPONENT), PLACEHOLDER: name}
     # A platform's admission rules may require the labels and annotations from the region's values.
     metadata = {**meta(replacement.template.raw), "labels": {**labels(replacement.template.raw), **own}}
     return {
@@ -238,19 +237,22 @@ def _stateful_set(fenced: FencedNamespace, replacement: Replacement, name: str, 
     }
 
 
+def build_idle_container(engine: Object, resources: Object) -> Object:
+    """Return a container of the engine's image that exits at once. Its pod holds the room anyway."""
+    container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")}
+    if "livenessProbe" in engine:
+        # The region's values ask for probes, so its admission rules may refuse a pod without them.
+        container |= {name: engine[name] for name in ("livenessProbe", "readinessProbe", "ports")}
+    return container | {"args": ["--version"], "resources": resources}
+
+
 def _pod_spec(replacement: Replacement, *, is_beside: bool) -> Object:
     spec = dict(replacement.template.raw["spec"])
     engine = next(container for container in spec["containers"] if container["name"] == ENGINE)
     cpu, memory = replacement.growth if is_beside else requested_by(replacement.template)
     limit = {"memory": f"{max(memory, _MIN_MEMORY_MIB)}Mi"}
-    # It exits at once. Its pod holds the room anyway.
-    container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")} | {
-        "args": ["--version"],
-        "resources": {"requests": {"cpu": f"{cpu}m", **limit}, "limits": {**engine["resources"]["limits"], **limit}},
-    }
-    if "livenessProbe" in engine:
-        # The region's values ask for probes, so its admission rules may refuse a pod without them.
-        container |= {name: engine[name] for name in ("livenessProbe", "readinessProbe", "ports")}
+    resources = {"requests": {"cpu": f"{cpu}m", **limit}, "limits": {**engine["resources"]["limits"], **limit}}
+    container = build_idle_container(engine, resources)
     spec |= {"containers": [container], "terminationGracePeriodSeconds": 0, "topologySpreadConstraints": []}
     if is_beside:
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [replacement.current.machine]}]}

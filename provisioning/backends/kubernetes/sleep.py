@@ -14,22 +14,18 @@ from provisioning.backends.kubernetes import apply
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.objects.events import is_refused_by_quota
-from provisioning.backends.kubernetes.objects.kinds import DEPLOYMENT, NAMESPACE, POD, STATEFUL_SET, Object, meta
+from provisioning.backends.kubernetes.objects.kinds import DEPLOYMENT, STATEFUL_SET, Object, meta
 from provisioning.backends.kubernetes.objects.names import (
-    COMPONENT,
     ENGINE,
-    HEADROOM,
     SLEPT_WITH_WEBHOOKS,
     WAKE_AT,
     WAKE_RETRIED,
     WAKER,
-    namespace_of,
 )
-from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
+from provisioning.backends.kubernetes.objects.pods import parse_time
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.sleep import MAX_WAKE_SECONDS
 from provisioning.domain.spec import DesiredCluster, Lifecycle
-from provisioning.errors import NoCapacity
 
 logger = logging.getLogger(__name__)
 
@@ -111,18 +107,3 @@ def has_ready_waker(api: Api, namespace: str) -> bool:
     if not is_ready:
         logger.warning("no cluster falls asleep, because the namespace %s has no ready waker", namespace)
     return is_ready
-
-
-def require_headroom(api: Api, namespace: str, desired: DesiredCluster) -> None:
-    """Raise `NoCapacity` for a new cluster while the room for wakes is missing. Moves and recoveries may take it."""
-    if not namespace or desired.requires_data or desired.placement.number:
-        return
-    pending = api.find(POD, namespace, selector=f"{COMPONENT}={HEADROOM}", fields="status.phase=Pending").items
-    # Only a waker keeps the placeholders in step with the sleepers. A new Deployment begins with one.
-    is_full = any(Pod(pod).lacks_room for pod in pending) and has_ready_waker(api, namespace)
-    if is_full and api.get(NAMESPACE, "", namespace_of(desired.cluster_id)) is None:
-        raise NoCapacity(
-            "The region’s remaining room is kept for its sleeping clusters. Add a machine, or lower "
-            "waker.headroomPercent.",
-            resource="memory",
-        )

@@ -6,18 +6,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from uuid import uuid4
 
 import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine import sample_client
 from provisioning.backends.kubernetes.left_revocations import REVOCATIONS
-from provisioning.backends.kubernetes.objects.names import WAKE_AT, labels_of
+from provisioning.backends.kubernetes.objects.names import WAKE_AT
 from provisioning.backends.kubernetes.objects.quantities import to_mib
 from tests.charts.trial.pods import list_alerts, run_in, run_sql
 from tests.charts.trial.sleepers import (
-    LATE_SECONDS,
     SOON_SECONDS,
     connect,
     create_sleepers,
@@ -237,15 +235,15 @@ def test_the_waker_may_neither_stop_nor_multiply_an_engine(sleeper, flowplane, r
 
 
 @contextmanager
-def full_machine(kubernetes, flowplane):
-    """Give a pod all the memory that is left on Flowplane's machine."""
+def full_machine(kubernetes, flowplane, *, evicted_mib=0):
+    """Give a pod all the memory that is left on Flowplane's machine, and that of some placeholders."""
     (pod,) = flowplane.get("pods", "-l", "app.kubernetes.io/component=edge")["items"]
     machine = pod["spec"]["nodeName"]
     pods = kubernetes.api.request("GET", f"/api/v1/pods?fieldSelector=spec.nodeName={machine}")
     free_mib = to_mib(kubernetes.get(f"node/{machine}")["status"]["allocatable"]["memory"]) - sum_requests_mib(pods)
-    spec = flowplane.get("deployment/headroom")["spec"]["template"]["spec"]
+    spec = flowplane.get("podtemplate/headroom")["template"]["spec"]
     del spec["priorityClassName"]
-    spec["containers"][0]["resources"] = {"requests": {"memory": f"{free_mib - 200}Mi"}}
+    spec["containers"][0]["resources"] = {"requests": {"memory": f"{free_mib + evicted_mib - 200}Mi"}}
     filler = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec}
     flowplane.kubectl("create", "-f", "-", objects=json.dumps(filler))
     try:
@@ -255,42 +253,30 @@ def full_machine(kubernetes, flowplane):
         flowplane.delete_pod("filler")
 
 
-@pytest.fixture
-def eighty_sleepers(flowplane, sleeper):
-    """One StatefulSet stands for them, and the waker keeps four placeholders for it."""
-    spec = sleeper.namespace.get("statefulset/engine")["spec"] | {"replicas": 0}
-    spec["template"]["spec"]["containers"][0]["resources"] = {"requests": {"memory": f"{80 * 640}Mi"}}
-    metadata = {"name": "engine", "labels": labels_of(uuid4(), "engine"), "annotations": {WAKE_AT: str(2**32)}}
-    stateful_set = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}
-    flowplane.kubectl("create", "-f", "-", objects=json.dumps(stateful_set))
-    wait_until(lambda: flowplane.get("deployment/headroom")["status"].get("readyReplicas") == 4)
-    yield
-    flowplane.kubectl("delete", "statefulset/engine")
-    wait_until(lambda: not flowplane.get("pods", "-l", "app.kubernetes.io/component=headroom")["items"])
+def list_placeholders(flowplane):
+    return flowplane.get("pods", "-l", "app.kubernetes.io/component=headroom")["items"]
 
 
-def test_a_full_region_gives_its_headroom_to_a_wake_and_not_to_a_new_cluster(
-    kubernetes, flowplane, reader, sleeper, eighty_sleepers
-):
+def test_a_full_region_gives_its_headroom_to_a_wake_and_not_to_a_new_cluster(kubernetes, flowplane, reader, sleeper):
     put_to_sleep(sleeper)
+    wait_until(lambda: [pod["status"]["phase"] for pod in list_placeholders(flowplane)] == ["Running"])
     with full_machine(kubernetes, flowplane):
-        sleeper.client.start_instance()
-        sleeper.doze_after(LATE_SECONDS)
-        wait_until(lambda: "Insufficient memory" in json.dumps(flowplane.get("pods")))
-
         created = reader.create_cluster(region="trial", plan_type="micro")
-
         operation = f"/operations/{created['operation']['id']}"
         poll_slowly(lambda: "no_capacity" in str(reader.api("GET", operation)["error"]))
+
+        sleeper.client.start_instance()
+
         reader.delete_cluster(created["cluster"]["id"])
-        sleeper.doze_after(SOON_SECONDS)
 
 
 def test_a_wake_without_room_is_an_outage_until_there_is_room(kubernetes, flowplane, reader, sleeper):
     key = sleeper.client.start_instance()
     put_to_sleep(sleeper)
+    wait_until(lambda: [pod["status"]["phase"] for pod in list_placeholders(flowplane)] == ["Running"])
+    kept_mib = sum_requests_mib({"items": list_placeholders(flowplane)})
 
-    with ThreadPoolExecutor(1) as threads, full_machine(kubernetes, flowplane):
+    with ThreadPoolExecutor(1) as threads, full_machine(kubernetes, flowplane, evicted_mib=kept_mib):
         threads.submit(sleeper.client.shake_hands)
         shown = reader.wait_for_phase(sleeper.id, "unhealthy", seconds=180)
         assert "room" in str(shown["conditions"])

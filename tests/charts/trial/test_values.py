@@ -156,8 +156,13 @@ def test_the_page_forwards_the_trials_ports_which_the_demo_leaves_free() -> None
     assert {public, api}.isdisjoint({ServerPorts().plain, ServerPorts().tls})
 
 
-@pytest.mark.parametrize(("percent", "kinds"), [(5, ["Role"]), (0, [])])
-def test_the_waker_may_scale_a_deployment_only_in_its_own_namespace(helm, percent, kinds):
+@pytest.mark.parametrize(("percent", "writes"), [(5, {"statefulsets", "persistentvolumes"}), (0, set())])
+def test_the_waker_has_rights_for_placeholders_only_if_it_keeps_any(helm, percent, writes):
     objects = render(helm, merged(WITH_WAKER, {"waker": {"headroomPercent": percent}}))
 
-    assert [obj["kind"] for obj in objects if "deployments/scale" in str(obj.get("rules"))] == kinds
+    bindings = [obj for obj in objects if any(it["name"] == "waker" for it in obj.get("subjects", ()))]
+    rules = [
+        rule for it in bindings for rule in get_object(objects, it["roleRef"]["kind"], it["roleRef"]["name"])["rules"]
+    ]
+    written = {name for rule in rules if set(rule["verbs"]) - {"get", "list", "watch"} for name in rule["resources"]}
+    assert written == {"statefulsets/scale", *writes}

@@ -211,7 +211,7 @@ class Api:
                 raise
 
     def watch(
-        self, kind: Kind, selector: str, resource_version: str, *, is_metadata_only: bool = True
+        self, kind: Kind, selector: str, resource_version: str, *, fields: str = "", is_metadata_only: bool = True
     ) -> Iterator[tuple[str, Object]]:
         """Yield (event type, object) after a version, including bookmarks, until the server closes the watch.
 
@@ -223,6 +223,7 @@ class Api:
             "watch": "true",
             "allowWatchBookmarks": "true",
             "labelSelector": selector,
+            "fieldSelector": fields,
             "resourceVersion": resource_version,
             "timeoutSeconds": str(WATCH_SECONDS),
         }

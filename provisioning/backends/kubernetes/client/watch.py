@@ -55,6 +55,7 @@ class Follower(ABC):
     api: Api
     kind: Kind
     selector = CLUSTER
+    fields = ""
     is_metadata_only = True
     last_contact_at = -math.inf
     _version = ""
@@ -85,7 +86,7 @@ class Follower(ABC):
     def _watch(self, stopped: threading.Event) -> None:
         opened_at = time.monotonic()
         for event, obj in self.api.watch(
-            self.kind, self.selector, self._version, is_metadata_only=self.is_metadata_only
+            self.kind, self.selector, self._version, fields=self.fields, is_metadata_only=self.is_metadata_only
         ):
             if stopped.is_set():
                 return

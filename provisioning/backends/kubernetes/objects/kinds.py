@@ -33,6 +33,7 @@ class Kind:
 
 NAMESPACE = Kind("Namespace", "namespaces", "v1", is_namespaced=False)
 POD = Kind("Pod", "pods", "v1")
+POD_TEMPLATE = Kind("PodTemplate", "podtemplates", "v1")
 EVENT = Kind("Event", "events", "v1")
 CLAIM = Kind("PersistentVolumeClaim", "persistentvolumeclaims", "v1")
 VOLUME = Kind("PersistentVolume", "persistentvolumes", "v1", is_namespaced=False)

@@ -46,12 +46,18 @@ SLEPT_WITH_WEBHOOKS = "flowplane.dev/slept-with-webhooks"
 # The minute in which Flowplane last asked again for the refused pod of a wake.
 WAKE_RETRIED = "flowplane.dev/wake-retried"
 STOPPED_FOR_RESTART_AT = "flowplane.dev/stopped-for-restart-at"
+# A label with the name of a placeholder pod's StatefulSet.
+PLACEHOLDER = "flowplane.dev/placeholder"
+# Set on the StatefulSet of a placeholder for wakes: where it keeps room; see `places`.
+PLACE = "flowplane.dev/place"
+# Unix seconds on the StatefulSet of a trial pod that has left its room to the engine; see `new_clusters`.
+ADMITTED_AT = "flowplane.dev/admitted-at"
 
 ENGINE = "engine"
 CLAIM_PREFIX = "data-"
 ENGINE_CLAIM = "data-engine-0"
 GATEWAY = "gateway"
-# Two Deployments of Flowplane's own chart.
+# A Deployment and a PodTemplate of Flowplane's own chart.
 WAKER = "waker"
 HEADROOM = "headroom"
 CLUSTER_SECRET = "cluster-secret"  # noqa: S105
@@ -69,6 +75,11 @@ def namespace_of(cluster_id: UUID) -> str:
 def cluster_of_namespace(name: str) -> UUID | None:
     """Return the cluster whose namespace has this name, or None for any other name."""
     return parse_id(name.removeprefix(_PREFIX)) if name.startswith(_PREFIX) else None
+
+
+def priority_class_of(waker_namespace: str, purpose: str) -> str:
+    """Return the name of a PriorityClass that Flowplane's chart has created beside the waker."""
+    return f"flowplane-{waker_namespace}-{purpose}"
 
 
 def stateful_set_of(cell: int) -> str:

@@ -26,11 +26,14 @@ from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, Desired
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.
-_VOLUME_KEYWORDS = ("persistentvolumeclaim", "storageclass", "volume node affinity")
+_VOLUME_KEYWORDS = ("persistentvolumeclaim", "storageclass")
+# Its words for a machine in another zone than the volume, in earlier and in later versions.
+_OTHER_ZONE = ("volume node affinity conflict", "didn't match PersistentVolume's node affinity")
+NO_FREE_SLOT = "exceed max volume count"
 # The scheduler's words for a machine that is full. Each attached disk takes one of a machine's few slots.
 _MISSING_ROOM = {
     "Insufficient memory": Room.MEMORY,
-    "exceed max volume count": Room.DISK_SLOT,
+    NO_FREE_SLOT: Room.DISK_SLOT,
     "Insufficient cpu": Room.CPU,
     "Too many pods": Room.POD_SLOT,
     "Insufficient": Room.POD_SLOT,
@@ -199,6 +202,9 @@ class Pod:
     def missing_room(self) -> Room | None:
         """What the machines that would suit it lack, or None."""
         message = self._condition("PodScheduled").get("message", "") if self.is_unschedulable else ""
+        if NO_FREE_SLOT in message and "Insufficient" in message:
+            # The scheduler counts the machines of all zones, so either may be the reason in the volume's own.
+            return Room.SLOT_BESIDE_ROOM
         return next((room for words, room in _MISSING_ROOM.items() if words in message), None)
 
     @property
@@ -268,6 +274,8 @@ class Pod:
         if scheduled.get("status") == "False":
             message = str(scheduled.get("message", ""))
             # The machines in other zones are always refused for the volume, also if those in its own zone are full.
+            if not self.lacks_room and any(words in message for words in _OTHER_ZONE):
+                return with_note("The engine has no machine in the zone of its volume.", format_message(message))
             if not self.lacks_room and any(word in message.lower() for word in _VOLUME_KEYWORDS):
                 return with_note("The engine is waiting for its volume.", format_message(message))
             cause = " The region has no room for it." if self.lacks_room else ""

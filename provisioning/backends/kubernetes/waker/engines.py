@@ -10,8 +10,7 @@ from dataclasses import dataclass, field
 
 from provisioning.backends.kubernetes.objects.kinds import Object, meta, time_in
 from provisioning.backends.kubernetes.objects.names import STOPPED_FOR_RESTART_AT, WAKE_AT
-from provisioning.backends.kubernetes.objects.pods import Pod
-from provisioning.backends.kubernetes.objects.quantities import to_mib
+from provisioning.backends.kubernetes.waker.headroom.needs import Size, read_scheduling
 from provisioning.domain.sleep import MAX_WAKE_SECONDS
 
 # After this time a cluster counts as down, and its clients are refused at once.
@@ -27,7 +26,8 @@ class EngineState:
     is_ready: bool = False
     wake_at: int | None = None
     stopped_for_restart_at: int = 0
-    memory_mib: int = 0
+    size: Size = field(default_factory=Size)
+    scheduling: str = "{}"
 
     @classmethod
     def of(cls, stateful_set: Object) -> EngineState:
@@ -40,7 +40,8 @@ class EngineState:
             is_ready=bool(replicas and (stateful_set.get("status") or {}).get("readyReplicas")),
             wake_at=None if replicas else time_in(stateful_set, WAKE_AT),
             stopped_for_restart_at=time_in(stateful_set, STOPPED_FOR_RESTART_AT) or 0,
-            memory_mib=to_mib(Pod(spec["template"]).requests.get("memory", "0")),
+            size=Size.of(spec["template"]),
+            scheduling=read_scheduling(spec["template"]),
         )
 
 
@@ -140,4 +141,4 @@ class Engines:
     def list_sleepers(self) -> list[tuple[int, int]]:
         """Return each sleeper's wake time and requested MiB, the next one first. Any thread may call this."""
         states = [engine.state for engine in self.by_namespace.copy().values()]
-        return sorted((state.wake_at, state.memory_mib) for state in states if state.wake_at is not None)
+        return sorted((state.wake_at, state.size.memory_mib) for state in states if state.wake_at is not None)

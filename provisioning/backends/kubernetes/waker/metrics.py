@@ -12,6 +12,7 @@ from prometheus_client.registry import Collector
 
 from provisioning.backends.kubernetes.client.watch import Follower
 from provisioning.backends.kubernetes.waker.engines import Engines
+from provisioning.backends.kubernetes.waker.headroom.keeper import HeadroomKeeper
 from provisioning.backends.kubernetes.waker.holding import Holder
 from provisioning.backends.kubernetes.waker.waking import Waking
 from provisioning.backends.kubernetes.waker.watching import measure_age_seconds
@@ -37,6 +38,7 @@ class WakerCollector(Collector):
     engines: Engines
     holder: Holder
     waking: Waking
+    headroom: HeadroomKeeper
     mirrors: Sequence[Follower]
 
     def collect(self) -> Iterator[Metric]:
@@ -50,6 +52,8 @@ class WakerCollector(Collector):
             ("sleeping_memory_bytes", "What the sleepers would request.", sleeping_bytes),
             ("coming_peak_memory_bytes", "The most that sleepers will request at once when due.", peak_bytes),
             ("overdue_sleepers", "Sleepers that were called or due over a minute ago.", self.engines.count_overdue()),
+            ("placeholders", "Placeholders that the sleepers need.", self.headroom.planned),
+            ("unplaced_placeholders", "Needed placeholders that hold no room.", self.headroom.unplaced),
             ("held_connections", "Connections that wait for an engine.", self.holder.held),
             ("watch_age_seconds", "Time since the API server last answered both watches.", age_seconds),
         ):

@@ -1,4 +1,4 @@
-"""Starts the sleepers that are called or due, and keeps room free for the next ones."""
+"""Starts the sleepers that are called or due."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from contextlib import suppress
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
-from provisioning.backends.kubernetes.objects.kinds import DEPLOYMENT, STATEFUL_SET
-from provisioning.backends.kubernetes.objects.names import ENGINE, HEADROOM
+from provisioning.backends.kubernetes.objects.kinds import STATEFUL_SET
+from provisioning.backends.kubernetes.objects.names import ENGINE
 from provisioning.backends.kubernetes.waker.engines import Engines
 
 logger = logging.getLogger(__name__)
@@ -20,7 +20,6 @@ logger = logging.getLogger(__name__)
 CAUSES = ("connection", "time")
 _TICK_SECONDS = 1.0
 _RETRY_SECONDS = 3.0
-_HEADROOM_SECONDS = 15.0
 _PARALLEL_REQUESTS = 2
 
 
@@ -68,20 +67,3 @@ class Waking:
             logger.info("woke %s for a %s", namespace, cause)
         await asyncio.sleep(_RETRY_SECONDS)
         self._attempts.remove((namespace, version, cause))
-
-
-def count_placeholders(engines: Engines, percent: int, pod_mib: int) -> int:
-    """Return how many placeholder pods hold this share of the sleepers' memory."""
-    return round(sum(mib for _, mib in engines.list_sleepers()) * percent / 100 / pod_mib)
-
-
-async def keep_headroom(api: Api, engines: Engines, namespace: str, *, percent: int, pod_mib: int) -> None:
-    """Scale the placeholder pods, which any engine's pod evicts, until cancelled."""
-    while percent:
-        try:
-            await asyncio.to_thread(
-                api.scale, DEPLOYMENT, namespace, HEADROOM, count_placeholders(engines, percent, pod_mib)
-            )
-        except (Temporary, Permanent) as error:
-            logger.warning("scaling the headroom failed: %s (%s)", error.message, error.internal)
-        await asyncio.sleep(_HEADROOM_SECONDS)

@@ -1,4 +1,4 @@
-"""Follows the region's StatefulSets and Services in two threads, and hands their changes to the event loop."""
+"""Follows each kind of a region's objects in a thread, and hands their changes to the event loop."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar
 
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.watch import Follower
-from provisioning.backends.kubernetes.objects.kinds import SERVICE, STATEFUL_SET, Kind, Object, meta, name_in
+from provisioning.backends.kubernetes.objects.kinds import SERVICE, STATEFUL_SET, Kind, Object, meta
 from provisioning.backends.kubernetes.objects.names import COMPONENT, ENGINE, GATEWAY, MANAGED_SELECTOR
 from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
 
@@ -21,7 +21,7 @@ _Value = TypeVar("_Value")
 
 
 class Mirror(Follower, Generic[_Value]):
-    """Passes on a key and a value for each cluster's object of one name, and None once that object is gone."""
+    """Passes on a key and a value for each selected object, and None once that object is gone."""
 
     is_metadata_only = False
 
@@ -29,15 +29,17 @@ class Mirror(Follower, Generic[_Value]):
         self,
         api: Api,
         kind: Kind,
-        name: str,
         read: Callable[[Object], tuple[str, _Value]],
         store: Callable[[str, _Value | None], None],
+        *,
+        selector: str = "",
+        fields: str = "",
     ) -> None:
         self.api = api
         self.kind = kind
-        self.selector = f"{MANAGED_SELECTOR},{COMPONENT}={name}"
+        self.selector = selector
+        self.fields = fields
         self.has_listed = asyncio.Event()
-        self._name = name
         self._read = read
         self._store = store
         self._keys: set[str] = set()
@@ -52,7 +54,8 @@ class Mirror(Follower, Generic[_Value]):
             try:
                 self.follow(stopped)
             except Exception as error:  # noqa: BLE001 - error boundary: a blind waker must exit
-                self._loop.call_soon_threadsafe(failure.set_exception, error)
+                if not stopped.is_set():
+                    self._loop.call_soon_threadsafe(failure.set_exception, error)
 
         # A watch can block for a minute, which must not delay the exit.
         threading.Thread(target=follow, daemon=True).start()
@@ -63,8 +66,8 @@ class Mirror(Follower, Generic[_Value]):
 
     def _list(self) -> str:
         found: dict[str, _Value] = {}
-        for page in self.api.read_pages(self.kind, selector=self.selector):
-            found |= (self._read(obj) for obj in page.items if name_in(obj) == self._name)
+        for page in self.api.read_pages(self.kind, selector=self.selector, fields=self.fields):
+            found |= map(self._read, page.items)
         for key in self._keys | found.keys():
             self._loop.call_soon_threadsafe(self._store, key, found.get(key))
         self._keys = set(found)
@@ -72,8 +75,6 @@ class Mirror(Follower, Generic[_Value]):
         return page.resource_version
 
     def _handle(self, event: str, obj: Object) -> None:
-        if name_in(obj) != self._name:
-            return
         key, value = self._read(obj)
         if event == "DELETED":
             self._keys.discard(key)
@@ -86,14 +87,19 @@ class Mirror(Follower, Generic[_Value]):
 def make_mirrors(api: Api, engines: Engines) -> list[Mirror[Any]]:
     """Return the mirrors that keep `engines` current."""
     return [
-        Mirror(api, STATEFUL_SET, ENGINE, _read_stateful_set, engines.set_state),
-        Mirror(api, SERVICE, GATEWAY, _read_service, engines.set_namespace),
+        Mirror(api, STATEFUL_SET, _read_stateful_set, engines.set_state, **_select(ENGINE)),
+        Mirror(api, SERVICE, _read_service, engines.set_namespace, **_select(GATEWAY)),
     ]
 
 
 def measure_age_seconds(mirrors: Iterable[Follower]) -> float:
     """Return the time since the API server last answered all watches."""
     return time.monotonic() - min(mirror.last_contact_at for mirror in mirrors)
+
+
+def _select(name: str) -> dict[str, str]:
+    """Select each cluster's object of this name."""
+    return {"selector": f"{MANAGED_SELECTOR},{COMPONENT}={name}", "fields": f"metadata.name={name}"}
 
 
 def _read_stateful_set(stateful_set: Object) -> tuple[str, EngineState]:

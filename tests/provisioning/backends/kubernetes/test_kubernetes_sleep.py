@@ -10,9 +10,8 @@ from provisioning.backends.kubernetes.objects.names import SLEPT_WITH_WEBHOOKS, 
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.sleep import find_phase
-from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
+from provisioning.backends.kubernetes.waker.engines import EngineState
 from provisioning.backends.kubernetes.waker.metrics import find_peak_mib
-from provisioning.backends.kubernetes.waker.waking import count_placeholders
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import DesiredCluster, Lifecycle
@@ -79,15 +78,6 @@ def test_the_waker_starts_only_from_zero_and_with_a_time(replicas, text, wake_at
     assert EngineState.of(workload(replicas, text).stateful_set).wake_at == wake_at
 
 
-@pytest.mark.parametrize(("requested_mib", "placeholders"), [(640, 4), (160, 1)])
-def test_the_headroom_is_a_twentieth_of_the_sleepers(requested_mib, placeholders):
-    engines = Engines()
-    for number in range(100):
-        engines.set_state(str(number), EngineState(wake_at=1 if number < 80 else None, memory_mib=requested_mib))
-
-    assert count_placeholders(engines, 5, 640) == placeholders
-
-
 def test_the_coming_peak_adds_the_sleepers_that_are_awake_together():
     assert find_peak_mib([(0, 640), (7200, 384), (7500, 384), (20_000, 384)]) == 768
 
@@ -99,6 +89,7 @@ def test_the_coming_peak_adds_the_sleepers_that_are_awake_together():
         ("Insufficient cpu", "cpu"),
         ("Too many pods", "pod_slot"),
         ("node(s) exceed max volume count", "disk_slot"),
+        ("Insufficient cpu, 1 node(s) exceed max volume count", "disk_slot_beside_room"),
         ("Insufficient memory, 2 node(s) had volume node affinity conflict", "memory"),
         ("node(s) had untolerated taint {gpu: yes}", None),
     ],
