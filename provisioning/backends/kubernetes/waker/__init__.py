@@ -2,5 +2,5 @@
 
 It is a process of its own, which needs only the API server: neither Django, nor the database, nor any key.
 
-Reading order: `engines`, `holding`, `waking`; then `watching`, `headroom`, `metrics` and `__main__`.
+Reading order: `pod_needs`, `engines`, `holding`, `waking`; then `watching`, `headroom`, `metrics` and `__main__`.
 """

@@ -19,10 +19,10 @@ from provisioning.backends.kubernetes.client.throttle import Throttle
 from provisioning.backends.kubernetes.settings import RequestBudget
 from provisioning.backends.kubernetes.waker.engines import Engines
 from provisioning.backends.kubernetes.waker.headroom.keeper import HeadroomKeeper
-from provisioning.backends.kubernetes.waker.headroom.needs import Size
 from provisioning.backends.kubernetes.waker.headroom.plan import HeadroomSettings
 from provisioning.backends.kubernetes.waker.holding import Holder
 from provisioning.backends.kubernetes.waker.metrics import WakerCollector
+from provisioning.backends.kubernetes.waker.pod_needs import Size
 from provisioning.backends.kubernetes.waker.waking import Waking
 from provisioning.backends.kubernetes.waker.watching import MAX_AGE_SECONDS, make_mirrors, measure_age_seconds
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from provisioning.backends.kubernetes.objects.kinds import Object, meta, time_in
 from provisioning.backends.kubernetes.objects.names import STOPPED_FOR_RESTART_AT, WAKE_AT
-from provisioning.backends.kubernetes.waker.headroom.needs import Size, read_scheduling
+from provisioning.backends.kubernetes.waker.pod_needs import Size, read_scheduling
 from provisioning.domain.sleep import MAX_WAKE_SECONDS
 
 # After this time a cluster counts as down, and its clients are refused at once.

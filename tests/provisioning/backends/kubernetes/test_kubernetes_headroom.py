@@ -4,13 +4,14 @@ import pytest
 
 from provisioning.backends.kubernetes.objects.places import Place, require_terms, required_terms, terms_outside
 from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
-from provisioning.backends.kubernetes.waker.headroom.needs import LivePlaceholder, Size, Volume, WaitingPod
+from provisioning.backends.kubernetes.waker.headroom.needs import LivePlaceholder, Volume, WaitingPod
 from provisioning.backends.kubernetes.waker.headroom.plan import (
     MAX_PLACEHOLDERS,
     HeadroomSettings,
     RegionState,
     plan_placeholders,
 )
+from provisioning.backends.kubernetes.waker.pod_needs import Size
 
 ZONE = "topology.kubernetes.io/zone"
 

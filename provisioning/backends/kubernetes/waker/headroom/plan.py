@@ -12,7 +12,8 @@ from hashlib import sha256
 from provisioning.backends.kubernetes.objects.names import CLAIM_PREFIX, ENGINE_CLAIM, HEADROOM
 from provisioning.backends.kubernetes.objects.places import Place
 from provisioning.backends.kubernetes.waker.engines import Engines
-from provisioning.backends.kubernetes.waker.headroom.needs import Key, LivePlaceholder, Size, Volume, WaitingPod
+from provisioning.backends.kubernetes.waker.headroom.needs import Key, LivePlaceholder, Volume, WaitingPod
+from provisioning.backends.kubernetes.waker.pod_needs import Size
 
 # Each may have a disk, which costs money.
 MAX_PLACEHOLDERS = 500
