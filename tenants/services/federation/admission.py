@@ -124,7 +124,8 @@ def _require_holder(user: User, address: str) -> None:
     if is_lost(user, address):
         raise SignInRefused(
             f"{address} may have changed hands, so it does not open the membership that has it. "
-            "Ask an admin to complete that member’s rename, or to remove the member and to invite you."
+            "Ask an admin to complete that member’s rename, or to remove the member and to invite you. "
+            "If two members swap their addresses, one of them needs a third address in between."
         )
 
 

@@ -50,6 +50,7 @@ from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.organizations import remove_member
 
 MAX_USERS = 10_000
+_HOW_TO_SWAP = "If two users swap theirs, give one of them a third one in between."
 MAX_ATTRIBUTE_CHARACTERS = 4000
 
 
@@ -174,9 +175,9 @@ def _store(row: ScimUser, attributes: dict[str, Any], address: str) -> None:
     if not address and "@" in row.user_name and (row.is_active or row._state.adding):
         raise _outside_domains(row.user_name)
     if others.filter(user_name__iexact=row.user_name).exists():
-        raise NameTaken(f"Another user has the userName {row.user_name}.")
+        raise NameTaken(f"Another user has the userName {row.user_name}. {_HOW_TO_SWAP}")
     if address and row.is_active and others.filter(address=address, is_active=True).exists():
-        raise NameTaken(f"Another user has the address {address}.")
+        raise NameTaken(f"Another user has the address {address}. {_HOW_TO_SWAP}")
     if attributes != row.attributes:
         row.modified_at = database_now()
     row.address, row.attributes = address or row.address, attributes
