@@ -75,4 +75,4 @@ def test_no_compiled_module_compares_a_tuple_by_its_identity(find):
         fixed = [member for member in members if isinstance(member, types.TupleType)]
         return any(member.partial_fallback.type.fullname == "builtins.tuple" for member in fixed)
 
-    assert find(compares_tuple) == {"example:14"}, "Compare with ==, or keep the tuple in a variable of type object."
+    assert find(compares_tuple) == {"example:15"}, "Compare with ==, or keep the tuple in a variable of type object."
