@@ -28,7 +28,7 @@ from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
 from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
-from provisioning.services.fleet_pass import FleetPass, is_regions_failure
+from provisioning.services.fleet_pass import FleetPass
 from provisioning.services.operator.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.stores import lost_backups, store_cleanup
 from tenants import tokens
@@ -164,34 +164,34 @@ def clean_up_regions() -> None:
     Deletions run one at a time, so that a region that has failed can be skipped for the rest of the pass.
     Otherwise the pass would wait for each of its deletions.
     """
-    skipped = _unwritable_slugs()
+    fleet = FleetPass(paused_regions=_unwritable_slugs())
     for _ in range(REMOVALS_PER_PASS):
-        due = backups.due_removals(1, excluded_regions=skipped)
+        due = backups.due_removals(1, excluded_regions=fleet.paused_regions)
         for backup in due:
             checkpoint()
-            _remove_backup(backup, skipped)
+            _remove_backup(backup, fleet)
         if not due:
             break
     for _ in range(REMOVALS_PER_PASS):
-        claimed = orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=skipped)
+        claimed = orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=fleet.paused_regions)
         for orphan in claimed:
             with isolating(orphan):
-                _remove_orphan(orphan, skipped)
+                _remove_orphan(orphan, fleet)
         if not claimed:
             break
 
 
-def _remove_backup(backup: Backup, skipped: set[str]) -> None:
+def _remove_backup(backup: Backup, fleet: FleetPass) -> None:
     """Try once to delete a backup. If it is not gone, the orphan list retries and shows any error."""
     ref = read.ref_of(backup)
-    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.delete_backup(ref), skipped)
+    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.delete_backup(ref), fleet)
     if is_gone:
         backups.record_removed(backup)
     else:
         orphans.queue_backup_removal(backup, error_message)
 
 
-def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
+def _remove_orphan(orphan: Orphan, fleet: FleetPass) -> None:
     has_former_engine = orphan.kind == OrphanKind.CLUSTER and orphans.has_former_engine(orphan)
     has_unknown_backups = orphans.has_unknown_backups(orphan)
     if has_unknown_backups:
@@ -213,7 +213,7 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
             return True
         return _delete_store_folders(orphan, backend)
 
-    is_gone, error_message = _try_remove(orphan.region, remove, skipped)
+    is_gone, error_message = _try_remove(orphan.region, remove, fleet)
     if error_message:
         orphans.record_removal_failure(orphan, error_message)
     elif not is_gone:
@@ -244,14 +244,13 @@ def _delete_store_folders(orphan: Orphan, backend: ClusterBackend) -> bool:
     return all(StoreFolder(bucket, orphan.cluster_id).delete_all() for bucket in buckets)
 
 
-def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skipped: set[str]) -> tuple[bool, str]:
-    """Run `remove` and return (is gone, error message). After its own failure, add the region to `skipped`."""
+def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], fleet: FleetPass) -> tuple[bool, str]:
+    """Run `remove` and return (is gone, error message)."""
     try:
         return remove(executor.backend_of(region.slug, region.backend)), ""
     except ControlPlaneError as error:
         logger.warning("deletion failed in region %s: %s (%s)", region.slug, error.code, error.internal)
-        if is_regions_failure(error):
-            skipped.add(region.slug)
+        fleet.note_error(region.slug, error)
         return False, error.message
     except Exception:  # error boundary: one failed deletion must not block the others
         logger.exception("deletion failed in region %s", region.slug)
