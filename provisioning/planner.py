@@ -300,11 +300,13 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster, health: He
 
 
 def _plan_urgent_restart(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
-    """Restart a node that hangs, or one that accepts revoked tokens. Neither waits until a node can be spared."""
+    """Restart a node that hangs, has failed to start or accepts revoked tokens, even if no node can be spared."""
     if restarts.needs_full_restart(desired, observed) or observed.data_loss is not None:
         return None
     if (node_id := restarts.find_hung(desired, observed, health)) is not None:
         return StopEngine((node_id,), StepKind.RESTART_HUNG)
+    if (node_id := restarts.find_failed_start(desired, observed)) is not None:
+        return StopEngine((node_id,), StepKind.ROLLING_RESTART)
     if (node_id := restarts.next_to_revoke(desired, observed, health)) is not None:
         return StopEngine((node_id,), StepKind.ROLLING_RESTART)
     return None

@@ -120,6 +120,15 @@ def find_hung(desired: DesiredCluster, observed: ObservedCluster, health: Health
     return None
 
 
+def find_failed_start(desired: DesiredCluster, observed: ObservedCluster) -> int | None:
+    """Return a node that waits for a change, and that its region's earlier settings have kept from starting, or None.
+
+    Its cell may lack a majority for that very reason. Without a change, its replacement is a repair of drift.
+    """
+    outdated = list_outdated(desired, list_due_nodes(desired, observed))
+    return max((node.node_id for node in outdated if node.has_failed_start), default=None)
+
+
 def next_to_revoke(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> int | None:
     """Return a node that must restart to end leaked tokens, even if its cell then pauses, or None.
 

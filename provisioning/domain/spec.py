@@ -190,6 +190,8 @@ class DesiredCluster:
         sleeps_with_webhooks: its owner accepts that a sender may give up during a slow wake.
         is_revoking: a revocation of all tokens is open.
         expanded_disk_mib: each node's disk, if that is more than the size's. A change restarts nothing.
+        tried_settings: the digest of the region's last settings with which a node has served. Other settings reach the
+            cluster only with a node that starts anyway. None: all settings count as tried.
     """
 
     cluster_id: UUID
@@ -226,6 +228,7 @@ class DesiredCluster:
     sleeps_with_webhooks: bool = False
     is_revoking: bool = False
     expanded_disk_mib: int = 0
+    tried_settings: str | None = None
 
     @property
     def digest(self) -> str:
@@ -323,6 +326,7 @@ class ObservedNode:
         data_format: the format of its data; 0 if it does not say.
         history_limit_mib: the history's share of its disk; None if it does not say.
         disk_mib: the disk that its volume has room for; 0 without a volume of its own.
+        has_failed_start: it has not come up with settings from before its region's changed. A restart loses nothing.
     """
 
     node_id: int
@@ -353,6 +357,7 @@ class ObservedNode:
     data_format: int = 0
     history_limit_mib: int | None = None
     disk_mib: int = 0
+    has_failed_start: bool = False
 
     @property
     def is_short(self) -> bool:
@@ -407,6 +412,7 @@ class ObservedCluster:
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
         has_outdated_settings: a running or sleeping node has settings from before its region's changed.
+        has_present_settings: nodes are running, and each is known to have the region's present settings.
         has_reservation: the region holds capacity for a restart of this cluster.
         damage: a message about unreadable data that keeps the engine from starting, or "".
         damaged_cells: the cells that have that damage.
@@ -453,6 +459,7 @@ class ObservedCluster:
     backup_detail: str = ""
     keeps_previous: bool = False
     has_outdated_settings: bool = False
+    has_present_settings: bool = False
     has_reservation: bool = False
     damage: str = ""
     damaged_cells: tuple[int, ...] = ()

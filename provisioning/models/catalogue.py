@@ -67,6 +67,14 @@ class Region(models.Model):
         max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
     )
     lacks_waker = models.BooleanField(default=False, db_default=False, editable=False)
+    # A digest of the settings that reach a node only when it starts, as the clock process last saw them.
+    settings_digest = models.CharField(max_length=16, default="", db_default="", editable=False)
+    settings_changed_at = models.DateTimeField(null=True, blank=True, editable=False)
+    # How many steps of that change are left. See `region_settings`.
+    settings_steps_left = models.SmallIntegerField(default=0, db_default=0, editable=False)
+    # The last such digest with which any cluster has served, and the last with which a replicated one has.
+    tried_settings = models.CharField(max_length=16, default="", db_default="", editable=False)
+    settings_tried_by_replicas = models.CharField(max_length=16, default="", db_default="", editable=False)
     # None until the first check, and in a region that fetches releases on demand.
     installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
     # A region that fetches releases offers these only once it has pulled their images.

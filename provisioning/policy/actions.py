@@ -168,8 +168,15 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
         is_restart = is_kill or action.step is StepKind.RESTART_HUNG
     # A cell that waits for a person must not keep the other cells down.
     others_serve = known.observed.available or (known.desired.size.cells > 1 and known.desired.requires_data)
-    is_upkeep = isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and others_serve)
+    is_upkeep = _is_repair(action, known) or action.step is StepKind.UNFREEZE or (is_restart and others_serve)
     return is_upkeep and maintenance_or_pause(known.situation) is None and _harm_to_cells(action, known) is None
+
+
+def _is_repair(action: Action, known: Reconciliation) -> bool:
+    """Return whether an action repairs drift, or replaces nodes that earlier settings have kept from starting."""
+    if isinstance(action, StopEngine) and known.desired.lifecycle is Lifecycle.RUNNING:
+        return all(known.observed.node(node_id).has_failed_start for node_id in action.node_ids)
+    return isinstance(action, RepairDrift)
 
 
 def find_backoff(action: Action, known: Reconciliation) -> CellStarts | None:

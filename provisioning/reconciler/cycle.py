@@ -49,7 +49,7 @@ from provisioning.reconciler import (
     results,
     sleeping,
 )
-from provisioning.services import ReconcileResult, retained_volumes
+from provisioning.services import ReconcileResult, retained_volumes, settings_trial
 from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
 from provisioning.services.stores.store_imports import provide_backup
 from provisioning.services.validating.resizes import begin_growth
@@ -149,7 +149,8 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
     action: Action | None = None
     try:
         backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
-        observed = sleeping.defer_untried_settings(inputs.row, backend, observing.observe(inputs, backend))
+        observed = observing.observe(inputs, backend)
+        settings_trial.record_if_passed(inputs.row.region, backend, inputs.desired, observed)
         engine_access.sync_nodes(inputs.row, backend, observed)
         expanding.sync_nodes(inputs.desired, backend, observed)
         metering.read_if_due(inputs, backend, observed)

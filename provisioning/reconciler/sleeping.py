@@ -13,18 +13,16 @@ from common.errors import Permanent, Temporary
 from flowplane_shared.sleep import SleepPhase
 from provisioning import planner, policy, services
 from provisioning import selectors as read
-from provisioning.backends.base import CanSleep, ClusterBackend, HasStartSettings
+from provisioning.backends.base import CanSleep, ClusterBackend
 from provisioning.backends.engine.node import Node
 from provisioning.domain import sleep
 from provisioning.domain.enums import StepKind
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import NoCapacity
-from provisioning.models import Cluster
 from provisioning.planner import Action, RepairDrift, SleepAction, StopEngine, Wait
 from provisioning.reconciler import delays, engine_access, metering
 from provisioning.services import ReconcileResult
-from provisioning.services.cluster import region_settings
 from provisioning.services.maintenance.waves.members import find_end_of_observation
 from provisioning.services.operator.sanctions import use
 from provisioning.services.stores import cluster_keys
@@ -50,16 +48,6 @@ _MISSING_ROOM = {
 }
 # A fleet upgrade that nobody continues must not keep its members awake for ever.
 _WAVE_PATIENCE = timedelta(days=1)
-
-
-def defer_untried_settings(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> ObservedCluster:
-    """Return the observation without a sleeper's drift, if its repair would bring settings that are still on trial."""
-    would_get_settings = observed.sleep.phase is SleepPhase.ASLEEP and observed.has_outdated_settings
-    if not would_get_settings or not observed.drift or not isinstance(backend, HasStartSettings):
-        return observed
-    if region_settings.are_on_trial(row.region_id, backend.read_start_digest()):
-        return replace(observed, drift="")
-    return observed
 
 
 def advance(

@@ -181,6 +181,7 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         desired,
         succeeds_with_majority=_succeeds_with_majority(row, situation),
         is_revoking=any(declaration_of(operation.kind).revokes_tokens for operation in side_operations),
+        tried_settings=row.region.tried_settings,
     )
     declared = declaration_of(situation.operation)
     if declared.changes_size or (situation.operation and row.previous_size_id):

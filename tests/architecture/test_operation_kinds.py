@@ -42,7 +42,7 @@ FEATURES = {
     "provisioning/selectors/quota.py": "EXPAND_DISK",
     "provisioning/selectors/sleep_forecast.py": "SUSPEND",
     "provisioning/services/cluster/automatic_growth.py": "EXPAND_DISK RESIZE",
-    "provisioning/services/cluster/restart_trial.py": "RESTART",
+    "provisioning/services/settings_trial.py": "RESTART",
     "provisioning/services/cluster/cluster_settings.py": "SET_ARCHIVE UPDATE",
     "provisioning/services/cluster/clusters.py": (
         "BACK_UP CREATE DELETE DOWNGRADE RESIZE RESTART RESTORE_BACKUP RESUME REVOKE_ACCESS SUSPEND UNDO_DELETION "

@@ -257,6 +257,7 @@ class FakeRegion:
             drift=cluster.drift,
             may_lack_isolation=cluster.drift.startswith("NetworkPolicy"),
             has_outdated_settings=any(node.settings_digest != self.settings_digest for node in cluster.nodes.values()),
+            has_present_settings={node.settings_digest for node in cluster.nodes.values()} == {self.settings_digest},
             history=self.history,
             damaged_backups=self.damaged_backups,
             archive_failure=self.archive_failure,

@@ -541,3 +541,16 @@ def test_data_is_deleted_only_when_the_desired_state_requires_it(world: tuple[De
         assert assess(target, observed).is_whole
     if isinstance(action, DiscardPrevious):
         assert assess(target, observed).is_whole
+
+
+@pytest.mark.parametrize(
+    ("has_failed_start", "expected"),
+    [(True, StopEngine((2,), StepKind.ROLLING_RESTART)), (False, Wait(StepKind.ROLLING_RESTART))],
+)
+def test_a_change_without_a_majority_begins_with_a_node_that_earlier_settings_kept_down(
+    has_failed_start: bool, expected: Action
+) -> None:
+    pending = [down(node_id, running=True, has_failed_start=has_failed_start) for node_id in (1, 2)]
+    observed = observed_cluster(up(0, healthy=False), *pending, available=False)
+
+    assert next_action(of_three(requested_restarts=1), observed) == expected

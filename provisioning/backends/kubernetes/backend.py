@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from datetime import timedelta
@@ -36,7 +36,7 @@ from provisioning.backends.kubernetes.data_checks import (
     require_safe_restart,
     require_safe_start,
 )
-from provisioning.backends.kubernetes.failed_starts import has_failed_start, list_failed_pods
+from provisioning.backends.kubernetes.failed_starts import FailedStarts
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.left_revocations import leave_revocations
@@ -49,7 +49,6 @@ from provisioning.backends.kubernetes.objects.kinds import (
     POD,
     SECRET,
     STATEFUL_SET,
-    WORKLOAD_KINDS,
     Object,
     kinds_in,
     meta,
@@ -68,6 +67,7 @@ from provisioning.backends.kubernetes.objects.names import (
 )
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observer import ClusterObserver
+from provisioning.backends.kubernetes.pod_settings import find_kept_kinds
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.retained_volumes import list_all_volumes, list_claimed_volumes
 from provisioning.backends.kubernetes.settings import KubernetesSettings
@@ -284,19 +284,20 @@ class KubernetesBackend:
             return
         require_not_terminating(fenced)
         workload = read_workload(self._api, desired.cluster_id)
-        if workload.is_asleep and workload.template.is_current(desired):
-            self._prune(fenced, self._writer.apply_to_sleeper(desired, fenced, workload))
-            return
-        if workload.is_stopped:
+        is_sleeper = workload.is_asleep and workload.template.is_current(desired)
+        if workload.is_stopped and not is_sleeper:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
             return
-        if has_failed_start(desired, workload, self._settings.start_digest):
+        failed_starts = FailedStarts(desired, workload, self._settings.start_digest)
+        if failed_starts.need_repair:
             self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
-            self._writer.delete_pods(fenced, list_failed_pods(desired, workload, self._settings.start_digest).values())
+            self._writer.delete_pods(fenced, failed_starts.pods.values())
             return
-        if workload.awaits_restart(desired):
-            kinds = [kind for kind in kinds_in(self._settings.values) if kind.name not in WORKLOAD_KINDS]
-            apply.prune(self._api, fenced, kinds, self._writer.apply_around_pods(desired, fenced, workload))
+        kept = find_kept_kinds(desired, workload, self._settings.start_digest)
+        if is_sleeper or kept.unapplied:
+            self._prune(
+                fenced, self._writer.apply_around_pods(desired, fenced, workload, kept.unapplied), kept.unpruned
+            )
             return
         if workload.has_unrecorded_data(desired):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
@@ -305,8 +306,9 @@ class KubernetesBackend:
             return
         self._prune(fenced, self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1)))
 
-    def _prune(self, fenced: FencedNamespace, finalized: tuple[Object, ...]) -> None:
-        apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
+    def _prune(self, fenced: FencedNamespace, finalized: tuple[Object, ...], kept_kinds: Collection[str] = ()) -> None:
+        kinds = [kind for kind in kinds_in(self._settings.values) if kind.name not in kept_kinds]
+        apply.prune(self._api, fenced, kinds, finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:

@@ -1,69 +1,73 @@
 """Find the pods that earlier values of their region keep from starting. Pure.
 
-Kubernetes never replaces a pod by itself, and a rolling restart waits for the pod that is down. But a pod whose process
-does not run holds nothing that its volume lacks, so it can be replaced at any time, during any operation.
+Kubernetes never replaces a pod by itself, and a rolling restart waits for the pod that is down. But a process that has
+never been ready holds nothing that its volume lacks, so its pod can be replaced at any time, during any operation.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.data_checks import would_lose_data
 from provisioning.backends.kubernetes.objects.kinds import meta
 from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
+from provisioning.backends.kubernetes.pod_settings import are_untried, has_outdated_settings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster, Lifecycle
 
 # A start takes a few seconds, and several times that on a busy machine.
 LATE_SECONDS = 30.0
+# A process that runs gets longer, because it may be loading much data.
+NEVER_READY_SECONDS = 120.0
 FAILED_START_DRIFT = "a pod has not started with the region's earlier values"
 
 
-def has_outdated_settings(pod: Pod, workload: Workload, start_digest: str) -> bool:
-    """Return whether a pod or a template has other settings than the region's present ones."""
-    misses_store = any(workload.template.store) and not any(pod.store)
-    return is_outdated(pod.settings_digest, start_digest, misses_store=misses_store)
+class FailedStarts:
+    """The failed starts of one cluster. `pods` are by node id."""
 
+    def __init__(self, desired: DesiredCluster, workload: Workload, start_digest: str) -> None:
+        self._desired = desired
+        self._workload = workload
+        self._start_digest = start_digest
+        self.pods: Mapping[int, Pod] = {
+            node_id: pod
+            for node_id, pod in workload.staying_pods.items()
+            if has_outdated_settings(pod, workload, start_digest)
+            and self._has_failed(pod)
+            and not would_lose_data(desired, workload, node_id)
+        }
 
-def has_failed_start(desired: DesiredCluster, workload: Workload, start_digest: str) -> bool:
-    """Return whether earlier values keep a pod from starting, or from being created."""
-    if list_failed_pods(desired, workload, start_digest):
-        return True
-    if not _may_renew_templates(desired, workload):
-        return False
-    return any(
-        has_outdated_settings(cell.template, workload, start_digest)
-        for cell in workload.cells
-        if not cell.is_change_unseen and set(cell.requested_nodes) - cell.pods.keys()
-    )
+    @property
+    def need_repair(self) -> bool:
+        """Whether a repair must renew the templates, and replace `pods`.
 
+        A change of the cluster must not reach a template before the planner restarts a node for it. The planner then
+        begins with one of `pods`.
+        """
+        cells = self._workload.cells
+        if self._desired.lifecycle is not Lifecycle.RUNNING or self._workload.is_stopped:
+            return False
+        if not all(cell.template.is_current(self._desired) for cell in cells):
+            return False
+        return bool(self.pods) or any(map(self._has_refused_pod, cells))
 
-def list_failed_pods(desired: DesiredCluster, workload: Workload, start_digest: str) -> Mapping[int, Pod]:
-    """Return the pods to replace, by node id."""
-    if not _may_renew_templates(desired, workload):
-        return {}
-    return {
-        node_id: pod
-        for node_id, pod in workload.staying_pods.items()
-        if has_outdated_settings(pod, workload, start_digest)
-        and _has_failed(pod, workload)
-        and not would_lose_data(desired, workload, node_id)
-    }
+    def _has_refused_pod(self, cell: Workload) -> bool:
+        """Return whether the controller has tried in vain to create a pod from a template with earlier values."""
+        status = (cell.stateful_set or {}).get("status") or {}
+        has_noticed = not cell.is_change_unseen and status.get("replicas", 0) < len(cell.requested_nodes)
+        lacks_pod = bool(set(cell.requested_nodes) - cell.pods.keys())
+        return has_noticed and lacks_pod and has_outdated_settings(cell.template, self._workload, self._start_digest)
 
-
-def _may_renew_templates(desired: DesiredCluster, workload: Workload) -> bool:
-    """A change of the cluster must not reach a template before the planner restarts a node for it."""
-    is_running = desired.lifecycle is Lifecycle.RUNNING and not workload.is_stopped
-    return is_running and all(cell.template.is_current(desired) for cell in workload.cells)
-
-
-def _has_failed(pod: Pod, workload: Workload) -> bool:
-    """A pod that is merely starting stays. While Flowplane restarts, two workers may disagree about the values."""
-    # The process on a silent machine may still run.
-    if pod.is_engine_up or pod.is_machine_silent:
-        return False
-    if pod.explain_obstacle():
-        return True
-    age = workload.read_at - parse_time(str(meta(pod.raw)["creationTimestamp"]))
-    return age.total_seconds() > LATE_SECONDS
+    def _has_failed(self, pod: Pod) -> bool:
+        """A pod that is merely starting stays. While Flowplane restarts, two workers may disagree about the values."""
+        now = self._workload.read_at
+        # The process on a silent machine may still run.
+        if pod.is_machine_silent:
+            return False
+        if pod.is_engine_up:
+            return pod.starting_seconds(now) > NEVER_READY_SECONDS
+        # An obstacle may pass within moments, whereas untried values may never work.
+        if pod.explain_obstacle() and not are_untried(self._desired, self._start_digest):
+            return True
+        age = now - parse_time(str(meta(pod.raw)["creationTimestamp"]))
+        return age.total_seconds() > LATE_SECONDS

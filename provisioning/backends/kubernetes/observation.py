@@ -29,22 +29,18 @@ from provisioning.backends.engine.node import (
     find_restore_failure,
     report_of_sleeper,
 )
+from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes.data_checks import would_lose_data
-from provisioning.backends.kubernetes.failed_starts import (
-    FAILED_START_DRIFT,
-    LATE_SECONDS,
-    has_failed_start,
-    has_outdated_settings,
-)
+from provisioning.backends.kubernetes.failed_starts import FAILED_START_DRIFT, LATE_SECONDS, FailedStarts
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod
 from provisioning.backends.kubernetes.objects.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
+from provisioning.backends.kubernetes.pod_settings import has_outdated_settings
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.sleep import find_phase, lacks_room_to_wake
-from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
@@ -146,6 +142,7 @@ class Observation:
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
             has_outdated_settings=any(map(self._has_outdated_settings, self._workload.awaited_pods.values())),
+            has_present_settings={pod.settings_digest for pod in self._pods.values()} == {self._settings.start_digest},
             has_reservation=RESERVED in annotations_in(self._objects.namespace) or self._workload.has_woken,
             waits_for=self._waits_for() or download.message or backup_detail or self._explain_expansion(),
             observe_requests=self._count_requests(),
@@ -164,7 +161,7 @@ class Observation:
         observed = with_health(observed, self._desired, dict(self._list_reports_for_clients()))
         if self._workload.is_asleep and not self._workload.node_claims:
             observed = replace(observed, sleep=ObservedSleep(lacks_data=True))
-        elif lacks_room_to_wake(self._desired, self._workload, self._objects.warnings) and not self._has_failed_start:
+        elif self._lacks_room_to_wake:
             # Without a pod, the scheduler has not been asked.
             missing = self._pods.get(0, Pod({})).missing_room or Room.QUOTA
             observed = replace(observed, sleep=ObservedSleep(lacks_room=True, missing_room=missing))
@@ -274,19 +271,22 @@ class Observation:
         return own if own.raw else self._workload.template
 
     def _has_outdated_settings(self, pod: Pod) -> bool:
-        return has_outdated_settings(pod, self._workload, self._start_digest)
+        return has_outdated_settings(pod, self._workload, self._settings.start_digest)
 
     @cached_property
-    def _start_digest(self) -> str:
-        return self._settings.start_digest
+    def _failed_starts(self) -> FailedStarts:
+        return FailedStarts(self._desired, self._workload, self._settings.start_digest)
 
-    @cached_property
-    def _has_failed_start(self) -> bool:
-        return has_failed_start(self._desired, self._workload, self._start_digest)
+    @property
+    def _lacks_room_to_wake(self) -> bool:
+        """Whether the region is too full for a wake. Its present values may name machines that have room."""
+        if self._failed_starts.need_repair:
+            return False
+        return lacks_room_to_wake(self._desired, self._workload, self._objects.warnings)
 
     @property
     def _drift(self) -> str:
-        return self._objects.drift or (FAILED_START_DRIFT if self._has_failed_start else "")
+        return self._objects.drift or (FAILED_START_DRIFT if self._failed_starts.need_repair else "")
 
     def _state(self, node_id: int) -> NodeState:
         return self._objects.nodes.get(node_id, NodeState())
@@ -342,6 +342,7 @@ class Observation:
             healthy=self._is_healthy(node_id),
             lacks_memory=self._status(node_id).lacks_memory,
             has_caught_up=pod.is_ready and self._state(node_id).report.has_caught_up,
+            has_failed_start=node_id in self._failed_starts.pods,
         )
 
     def _disk_mib(self, node_id: int) -> int:

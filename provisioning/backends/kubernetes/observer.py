@@ -14,6 +14,7 @@ from uuid import UUID
 
 from provisioning import trust
 from provisioning.backends.engine.endpoint import describe_rejection, find_client_failure
+from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, Authority, is_reusable
 from provisioning.backends.kubernetes import admission, apply, copies, fence, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
@@ -35,7 +36,6 @@ from provisioning.backends.kubernetes.objects.kinds import (
     NAMESPACE,
     SECRET,
     SERVICE,
-    WORKLOAD_KINDS,
     Kind,
     Object,
     annotations_in,
@@ -56,8 +56,9 @@ from provisioning.backends.kubernetes.objects.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
+from provisioning.backends.kubernetes.pod_settings import find_kept_kinds
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.backends.kubernetes.start_keys import SEALING_KEYS, SEALING_KEYS_DRIFT
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS
 from provisioning.backends.kubernetes.store_access import STORE_KEY, key_file_in
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
@@ -153,7 +154,8 @@ class ClusterObserver:
         self.settings.require_image()
         workload = objects.workload
         inputs = workload.render_input(desired, 0 if workload.is_asleep else None)
-        skipped = WORKLOAD_KINDS if workload.awaits_restart(desired) else frozenset()
+        kept = find_kept_kinds(desired, workload, self.settings.start_digest)
+        skipped = kept.unapplied
         # The set of kinds does not depend on cluster-specific values.
         kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs) if obj["kind"] not in skipped}
         extra = extra_metadata(self.settings.values, desired.cluster_id)
@@ -175,6 +177,8 @@ class ClusterObserver:
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
         wanted = (*copied, *(without_version(obj) for obj in finalized if obj["kind"] not in skipped))
+        wanted_keys = set(map(key_of, wanted))
+        live = {key: obj for key, obj in live.items() if key in wanted_keys or key[0] not in kept.unpruned}
         admitted = admission.find_admitted(annotations_in(objects.namespace), wanted, live)
         if policy_drift := first_policy_difference(wanted, live):
             return policy_drift, True

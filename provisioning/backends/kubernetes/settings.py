@@ -81,6 +81,7 @@ class KubernetesSettings:
         checks_edge: a cluster is available only if this process can connect to it through the edge.
         store: the backup store, or None if the region has none.
         budget: the request limits per process.
+        start_digest: a digest of the settings that reach a node only with a new pod.
     """
 
     region: str
@@ -96,6 +97,11 @@ class KubernetesSettings:
     checks_edge: bool = False
     store: BackupStore | None = None
     budget: RequestBudget = RequestBudget()
+    start_digest: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        values = {path: value_at(self.values, path) for path in _POD_VALUES}
+        object.__setattr__(self, "start_digest", digest_settings(self.store, {**values, "engineImage": self.image}))
 
     def explain_missing_image(self) -> str:
         """Return an error message if the region has no engine image configured, otherwise ""."""
@@ -118,12 +124,6 @@ class KubernetesSettings:
         """Whether the region's values give all engines one key. That counts only for the shared store."""
         is_named = any(value_at(self.values, f"backupStore.{name}") for name in ("existingSecret", "accessKey"))
         return is_named and (self.store is None or self.store.is_shared)
-
-    @property
-    def start_digest(self) -> str:
-        """A digest of the settings that reach a node only with a new pod."""
-        values = {path: value_at(self.values, path) for path in _POD_VALUES}
-        return digest_settings(self.store, {**values, "engineImage": self.image})
 
     @property
     def edge(self) -> str:

@@ -8,8 +8,6 @@ from provisioning.backends.engine.stores.encryption import first_key_id
 from provisioning.backends.kubernetes.objects.kinds import Object, meta, secret_entry
 
 SEALING_KEYS = "sealing-keys"
-# Only a running node encrypts its data with a new key, so this is the one drift for which a sleeper is woken.
-SEALING_KEYS_DRIFT = "the sealing keys have changed"
 # The API server's times are whole seconds, and a kubelet reads the Secret a moment before the process starts.
 _MARGIN = timedelta(seconds=3)
 

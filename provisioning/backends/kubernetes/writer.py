@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from common.errors import Temporary
@@ -19,7 +19,6 @@ from provisioning.backends.kubernetes.objects.kinds import (
     POD,
     SECRET,
     STATEFUL_SET,
-    WORKLOAD_KINDS,
     Object,
     name_in,
 )
@@ -68,9 +67,7 @@ class ClusterWriter:
         Raises:
             Permanent: the cluster secret is lost. All other objects have been applied.
         """
-        secrets = self._ensure_secrets(desired, fenced, workload)
-        rendered = self.charts().render(workload.render_input(desired, replicas), secrets)
-        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        secrets, rendered, copied = self._render(desired, fenced, workload, replicas)
         volumes = VolumeGrowth(self.api, desired, workload, rendered)
         is_expanded = volumes.expand(fenced)
         copies.delete_retyped(self.api, desired.cluster_id, copied)
@@ -86,31 +83,29 @@ class ClusterWriter:
         return finalized
 
     def apply_around_pods(
-        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, skipped_kinds: Collection[str] = ()
     ) -> tuple[Object, ...]:
-        """Apply and return the objects other than `WORKLOAD_KINDS`. Raises like `apply_all`."""
-        secrets = self._ensure_secrets(desired, fenced, workload)
-        rendered = self.charts().render(workload.render_input(desired), secrets)
-        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
-        copies.delete_retyped(self.api, desired.cluster_id, copied)
-        others = (obj for obj in rendered if obj["kind"] not in WORKLOAD_KINDS)
-        finalized = (*copied, *apply.finalize(others, workload, starts=workload.starts))
-        self._require_cluster_secret(desired, fenced, secrets, finalized)
-        apply.apply_objects(self.api, fenced, finalized)
-        return finalized
+        """Apply the objects without starting a pod, and return all that are desired. Raises like `apply_all`.
 
-    def apply_to_sleeper(
-        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload
-    ) -> tuple[Object, ...]:
-        """Apply all objects but the sealing keys, without a wake. Return all objects."""
-        secrets = self._ensure_secrets(desired, fenced, workload)
-        rendered = self.charts().render(workload.render_input(desired, 0), secrets)
-        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        A sleeper keeps its sealing keys, because their drift is what has it woken.
+        """
+        secrets, rendered, copied = self._render(desired, fenced, workload, 0 if workload.is_asleep else None)
         copies.delete_retyped(self.api, desired.cluster_id, copied)
         finalized = (*copied, *apply.finalize(rendered, workload, starts=workload.starts))
-        others = (obj for obj in finalized if key_of(obj) != (SECRET.name, SEALING_KEYS))
-        apply.apply_objects(self.api, fenced, others, is_asleep=True)
+        applied = [obj for obj in finalized if obj["kind"] not in skipped_kinds]
+        if workload.is_asleep:
+            applied = [obj for obj in applied if key_of(obj) != (SECRET.name, SEALING_KEYS)]
+        self._require_cluster_secret(desired, fenced, secrets, applied)
+        apply.apply_objects(self.api, fenced, applied, is_asleep=workload.is_asleep)
         return finalized
+
+    def _render(
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, replicas: int | None
+    ) -> tuple[ClusterSecrets, tuple[Object, ...], tuple[Object, ...]]:
+        """Return the cluster's secrets, its rendered objects, and copies of the objects that these name."""
+        secrets = self._ensure_secrets(desired, fenced, workload)
+        rendered = self.charts().render(workload.render_input(desired, replicas), secrets)
+        return secrets, rendered, tuple(copies.read_copies(self.api, self.settings, desired.cluster_id, rendered))
 
     def _ensure_secrets(self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload) -> ClusterSecrets:
         secrets = apply.ensure_secrets(self.api, fenced, desired, self.authority())

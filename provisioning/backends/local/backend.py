@@ -19,6 +19,7 @@ from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
@@ -37,7 +38,7 @@ from provisioning.backends.local.logs import read_excerpt
 from provisioning.backends.local.memory_ledger import prepare_ledger, refresh_ledger
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
-from provisioning.backends.local.sealing_keys import SEALING_KEYS_DRIFT, ensure_sealing_keys, has_outdated_keys
+from provisioning.backends.local.sealing_keys import ensure_sealing_keys, has_outdated_keys
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.sleep import lacks_room, wake_node
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest

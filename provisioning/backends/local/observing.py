@@ -95,6 +95,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         data_detail=download.message,
         restore_fault=download.fault,
         has_outdated_settings=any(_has_outdated_settings(record, settings) for record in running),
+        has_present_settings={record.settings_digest for record in running} == {settings.start_digest},
         keeps_previous=any(cluster.node(node_id).keeps_previous for node_id in able_to_discard),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),

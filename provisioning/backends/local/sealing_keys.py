@@ -10,8 +10,6 @@ from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster
 
-SEALING_KEYS_DRIFT = "the sealing keys have changed"
-
 
 def uses_key_file(desired: DesiredCluster, store: BackupStore | None) -> bool:
     """Return whether the nodes get the file. Those of earlier releases get the keys in their environment."""

@@ -67,7 +67,7 @@ JOBS = (
     ),
     PeriodicJob(
         name="region_settings",
-        purpose="Notices that a region’s settings have changed, and has its clusters compared with them.",
+        purpose="Notices that a region’s settings have changed, and has them tried and rolled out.",
         run=region_settings.follow_changes,
         interval=timedelta(minutes=1),
         time_limit=timedelta(minutes=5),

@@ -10,10 +10,10 @@ from django.db.models.functions import Now
 
 from provisioning.domain.enums import ConditionStatus, ConditionType, OperationState
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation
-from provisioning.services import store_folders
-from provisioning.services.cluster import clusters, region_settings, restart_trial
-from provisioning.services.cluster.restart_trial import HAS_STALLED, IS_AUTOMATIC, IS_OPEN, NEW_SETTINGS
+from provisioning.models import Cluster, Operation, Region
+from provisioning.services import settings_trial, store_folders
+from provisioning.services.cluster import clusters, region_settings
+from provisioning.services.settings_trial import HAS_STALLED, IS_AUTOMATIC, IS_OPEN, NEW_SETTINGS
 from tenants.actor import Actor, PrincipalKind
 from tenants.periodic import isolating
 from tenants.roles import Permission
@@ -55,16 +55,16 @@ def query_outdated() -> QuerySet[Cluster]:
 
 def restart_outdated() -> None:
     """Begin rolling restarts."""
-    # A worker may have found the new settings before their own job has.
-    region_settings.follow_changes()
     busy_regions: set[str] = set()
     # A failed restart holds back its region's other clusters, so its repetition comes first.
     for row in query_outdated().order_by(_HAS_FAILED_RESTART.desc(), "created_at"):
-        if row.region_id in busy_regions or not has_free_slot(row):
-            busy_regions.add(row.region_id)
+        if row.region_id in busy_regions:
             continue
         with isolating(row):
-            request_restart(row, NEW_SETTINGS)
+            if has_free_slot(row):
+                request_restart(row, NEW_SETTINGS)
+            else:
+                busy_regions.add(row.region_id)
 
 
 def has_free_slot(row: Cluster) -> bool:
@@ -72,11 +72,11 @@ def has_free_slot(row: Cluster) -> bool:
 
     A setting with which no node starts keeps the first restart from succeeding, and so reaches no further cluster.
     """
-    changed_at = region_settings.load_change_times().get(row.region_id)
-    slots = PARALLEL_RESTARTS
-    if changed_at and not restart_trial.has_succeeded(row.region_id, changed_at):
-        slots = 1
-    unfinished = restart_trial.query_unfinished(row.region_id, changed_at)
+    region = Region.objects.get(pk=row.region_id)
+    # A worker may have found the new settings before their own job has.
+    are_tried = region.settings_tried_by_replicas == settings_trial.read_present_digest(region)
+    slots = PARALLEL_RESTARTS if are_tried else 1
+    unfinished = settings_trial.query_unfinished(region)
     # The cluster's own failed restart ends with its next one.
     return unfinished.exclude(cluster=row, state=OperationState.FAILED).count() < slots
 

@@ -2,114 +2,106 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
-from enum import StrEnum
+from contextlib import suppress
+from datetime import timedelta
+from enum import IntEnum
 
 from django.db import transaction
-from django.db.models import DurationField, ExpressionWrapper, Q, QuerySet, Value
+from django.db.models import DurationField, ExpressionWrapper, F, Q, QuerySet, Value
 from django.db.models.functions import Least, Now, Random
 
-from provisioning import executor
-from provisioning.backends.base import HasStartSettings
+from common.errors import Conflict
 from provisioning.conditions import SETTINGS_CHANGED
 from provisioning.domain.enums import ConditionType
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, KeptFigures, Region
-from provisioning.services.cluster import restart_trial
+from provisioning.models import Cluster, Region
+from provisioning.services import settings_trial
+from provisioning.services.self_tests import runs as self_tests
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.db_time import database_now
 from tenants.periodic import isolating, skip_locked
 
-# Until then, a worker may still have the earlier settings, and the first cluster's restart may not have begun.
+# Until then, a worker may still have the earlier settings.
 RESTART_TIME = timedelta(minutes=2)
+# A self-test may fail for a passing reason, such as a full region.
+SELF_TEST_INTERVAL = timedelta(minutes=15)
 # The clusters become due at this pace, so that teams' requests do not wait behind them.
 PAUSE_PER_CLUSTER = timedelta(seconds=0.2)
 HAS_OLD_SETTINGS = Q(conditions__contains=[{"type": ConditionType.APPLIED, "reason": SETTINGS_CHANGED}])
-_KEPT_NAME = "region settings"
 
 
-class _Stage(StrEnum):
-    """How far a change of the settings has come."""
+class _Step(IntEnum):
+    """The steps of a change of the settings. Each value says how many are left before that step."""
 
-    # Flowplane's own processes.
-    RESTARTING = "restarting"
-    ON_TRIAL = "on_trial"
-    DONE = "done"
+    # Those that are awake, so that a first restart can begin.
+    COMPARE_CLUSTERS = 2
+    # After the trial.
+    UPDATE_CLUSTERS = 1
 
 
-@transaction.atomic
 def follow_changes() -> None:
-    """Record each region's present settings, and have its clusters compared with new ones. Calls no region."""
-    defaults = {"computed_at": Now(), "figures": {}}
-    row, _ = KeptFigures.objects.select_for_update().get_or_create(name=_KEPT_NAME, defaults=defaults)
-    now = database_now()
-    figures = {}
+    """Record each region's present settings, and have new ones tried and rolled out. Calls no region."""
     for region in Region.objects.all():
-        figures[region.pk] = row.figures.get(region.pk, {})
         with isolating(region):
-            figures[region.pk] = _follow(region, figures[region.pk], now)
-    if figures != row.figures:
-        KeptFigures.objects.filter(pk=row.pk).update(figures=figures, computed_at=now)
-
-
-def load_change_times() -> dict[str, datetime]:
-    """Return when the settings last changed, for each region in which they have. One statement."""
-    return {slug: datetime.fromisoformat(it["changed_at"]) for slug, it in _load().items() if "changed_at" in it}
-
-
-def are_on_trial(region_id: str, start_digest: str) -> bool:
-    """Return whether these settings are too new for the sleepers, who would all fail to wake with a wrong one."""
-    known = _load().get(region_id, {})
-    if not known:
-        return False
-    return start_digest != known["digest"] or known.get("stage", _Stage.DONE) != _Stage.DONE
+            _follow(region)
 
 
 def select_outdated(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
     """Select the clusters that have earlier settings, or were not observed since the change."""
-    may_be_outdated = HAS_OLD_SETTINGS
-    for slug, changed_at in load_change_times().items():
-        may_be_outdated |= Q(region=slug, observed_at__lt=changed_at)
-    return rows.filter(may_be_outdated, lifecycle=Lifecycle.RUNNING)
+    is_uncompared = Q(observed_at__lt=F("region__settings_changed_at"))
+    return rows.filter(HAS_OLD_SETTINGS | is_uncompared, lifecycle=Lifecycle.RUNNING)
 
 
-def _load() -> dict[str, dict[str, str]]:
-    return KeptFigures.objects.filter(name=_KEPT_NAME).values_list("figures", flat=True).first() or {}
+def _follow(region: Region) -> None:
+    digest = settings_trial.read_present_digest(region)
+    if digest != region.settings_digest:
+        _record_change(region, digest)
+    if region.settings_steps_left:
+        _take_steps(region)
+    if _needs_self_test(region):
+        # A region that is in maintenance, or is being tested, gets its test later.
+        with suppress(Conflict):
+            self_tests.request(region)
 
 
-def _follow(region: Region, known: dict[str, str], now: datetime) -> dict[str, str]:
-    backend = executor.backend_of(region.slug, region.backend)
-    if not isinstance(backend, HasStartSettings):
-        return {}
-    digest = backend.read_start_digest()
-    if not known:
-        return {"digest": digest}
-    if digest != known["digest"]:
-        return {"digest": digest, "changed_at": now.isoformat(), "stage": _Stage.RESTARTING}
-    stage = known.get("stage", _Stage.DONE)
-    if stage == _Stage.DONE:
-        return known
-    changed_at = datetime.fromisoformat(known["changed_at"])
-    if stage == _Stage.RESTARTING and now >= changed_at + RESTART_TIME:
-        _make_due(region, Q(is_asleep=False))
-        stage = _Stage.ON_TRIAL
-    if stage == _Stage.ON_TRIAL and _has_trial_ended(region, changed_at):
-        _make_due(region, Q(is_asleep=True) | HAS_OLD_SETTINGS)
-        stage = _Stage.DONE
-    return known | {"stage": stage}
+def _record_change(region: Region, digest: str) -> None:
+    region.settings_digest = digest
+    region.settings_changed_at = database_now()
+    region.settings_steps_left = _Step.COMPARE_CLUSTERS
+    region.save(update_fields=["settings_digest", "settings_changed_at", "settings_steps_left"])
 
 
-def _has_trial_ended(region: Region, changed_at: datetime) -> bool:
-    """A region without a replicated cluster that can restart has no trial."""
-    if restart_trial.has_succeeded(region.pk, changed_at):
-        return True
-    return not restart_trial.query_unfinished(region.pk, changed_at).exists()
+def _take_steps(region: Region) -> None:
+    if region.settings_changed_at and database_now() < region.settings_changed_at + RESTART_TIME:
+        return
+    if region.settings_steps_left == _Step.COMPARE_CLUSTERS:
+        _take_step(region, Q(is_asleep=False))
+    if region.settings_steps_left == _Step.UPDATE_CLUSTERS and region.tried_settings == region.settings_digest:
+        _take_step(region, HAS_OLD_SETTINGS | Q(is_asleep=True))
 
 
-def _make_due(region: Region, which: Q) -> None:
-    """A locked cluster is being changed, and so is compared anyway. A quarantined one waits for an operator."""
+@transaction.atomic
+def _take_step(region: Region, which: Q) -> None:
+    """Make these clusters due.
+
+    A locked cluster is being changed, and so is compared anyway. A quarantined one waits for an operator.
+    """
     running = Cluster.objects.managed().filter(
         which, region=region, lifecycle=Lifecycle.RUNNING, worker_crashes__lt=MAX_WORKER_CRASHES
     )
     delay = ExpressionWrapper(Value(PAUSE_PER_CLUSTER * region.cluster_count) * Random(), DurationField())
     Cluster.objects.filter(pk__in=skip_locked(running).values("pk")).update(due_at=Least("due_at", Now() + delay))
+    region.settings_steps_left -= 1
+    region.save(update_fields=["settings_steps_left"])
+
+
+def _needs_self_test(region: Region) -> bool:
+    """Return whether clusters wait for a trial that none of them may ever pass. A self-test risks no team's cluster."""
+    sleepers = select_outdated(Cluster.objects.managed().filter(region=region, is_asleep=True))
+    holds_back_sleepers = region.tried_settings != region.settings_digest and sleepers.exists()
+    if not holds_back_sleepers and not settings_trial.is_holding_back_restarts(region):
+        return False
+    recent = region.self_tests.filter(created_at__gt=Now() - SELF_TEST_INTERVAL)
+    if region.settings_changed_at:
+        recent = recent.filter(created_at__gte=region.settings_changed_at)
+    return not recent.exists()

@@ -21,6 +21,7 @@ from provisioning.domain.self_tests import Check, CheckResult, Outcome, advise, 
 from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from provisioning.models import SelfTest
+from provisioning.services import settings_trial
 from provisioning.services.self_tests.temporary_cluster import TEST_TOKEN, DrivenCluster, Waiter
 from tenants import tokens
 
@@ -79,10 +80,11 @@ class _Checks:
             return
         yield self._make(Check.SCOPED_KEY, self._check_key)
         try:
-            self._cluster.converge()
+            observed = self._cluster.converge()
         except ControlPlaneError as error:
             yield describe_failure(self._test, blame_start(error.message), error)
             return
+        settings_trial.record_if_passed(self._test.region, self._backend, self._cluster.desired, observed)
         yield CheckResult(Check.IMAGE, Outcome.PASSED, f"The region has the engine release {self._release}.")
         yield CheckResult(Check.START, Outcome.PASSED, "The temporary cluster is healthy.")
         yield self._make(Check.MANAGEMENT_PORT, self._check_management_port)

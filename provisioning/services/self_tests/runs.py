@@ -17,7 +17,7 @@ from django.db.models.functions import Now
 from common.errors import Conflict
 from provisioning.domain.self_tests import Check, CheckResult, Outcome
 from provisioning.models import Channel, Region, SelfTest, Size
-from provisioning.services import stale_database
+from provisioning.services import settings_trial, stale_database
 from provisioning.services.orphans import NEW_CLUSTER_GRACE
 from provisioning.services.self_tests.checks import run_checks
 from provisioning.services.self_tests.cleanup import delete_resources
@@ -48,6 +48,7 @@ class RunOptions:
     on_wait: Callable[[str], None] = lambda _reason: None
 
 
+@transaction.atomic
 def request(region: Region) -> None:
     """Queue a test for the clock process. Raises `Conflict` if the region cannot be tested now."""
     _queue(region.pk)
@@ -135,7 +136,7 @@ def _run(test: SelfTest, options: RunOptions) -> None:
     running = SelfTest.objects.filter(pk=test.pk, checks_ended_at=None)
     reason = _INTERRUPTED
     try:
-        size = options.size or Size.objects.earliest("-is_offered", "nodes", "memory_mib", "disk_mib")
+        size = options.size or _choose_size(test.region)
         channel = Channel.objects.filter(pk="stable").first() or Channel.objects.earliest("pk")
         desired = build_desired(test, size, channel.default_release_id)
         for result in run_checks(test, desired, _build_waiter(running, options)):
@@ -147,6 +148,14 @@ def _run(test: SelfTest, options: RunOptions) -> None:
         pass
     finally:
         _end(test, reason, options)
+
+
+def _choose_size(region: Region) -> Size:
+    """Return the smallest size, or the smallest with replicas if only these have yet to try the region's settings."""
+    sizes = Size.objects.all()
+    if region.tried_settings == region.settings_digest and settings_trial.is_holding_back_restarts(region):
+        sizes = sizes.filter(replication_factor__gt=1)
+    return sizes.earliest("-is_offered", "nodes", "memory_mib", "disk_mib")
 
 
 def _add(test: SelfTest, result: CheckResult) -> None:

@@ -108,6 +108,13 @@ def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, exp
     assert may_run_while_stalled(action, known(situation, {"available": is_serving})) is expected
 
 
+def test_a_stalled_cluster_gets_a_new_node_for_one_that_earlier_settings_kept_from_starting():
+    failed = {"nodes": (ObservedNode(0, running=True, has_failed_start=True),)}
+
+    assert may_run_while_stalled(STOP, known("healthy", failed))
+    assert not may_run_while_stalled(STOP, known("paused", failed))
+
+
 @pytest.mark.parametrize(
     ("situation", "replicas", "serving", "expected"),
     [

@@ -7,8 +7,10 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent
 from provisioning import services
-from provisioning.models import Cluster, Operation
+from provisioning.domain.self_tests import Check, Outcome
+from provisioning.models import Cluster, Operation, Region, SelfTest
 from provisioning.services.cluster import automatic_restarts, region_settings
+from provisioning.services.self_tests import runs
 from tests.periodic_jobs import run_jobs
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reloaded
@@ -135,16 +137,116 @@ def test_a_failed_first_restart_is_repeated_although_an_older_cluster_waits(crea
     assert not older.operations.filter(kind="restart").exists()
 
 
-def test_settings_are_on_trial_until_the_first_restart_has_succeeded(create_outdated, region, monkeypatch):
-    monkeypatch.setattr(region_settings, "RESTART_TIME", timedelta())
-    run_jobs("region_settings")
-    assert not region_settings.are_on_trial("pretend", "")
+def get_region():
+    return Region.objects.get(pk="pretend")
+
+
+def stall_first_restart(first, region):
+    """Have the first restart fail for a reason that concerns only its cluster."""
+    region.faults["start"] = [Permanent("A quota in this cluster's namespace refuses the pod.")] * 3
+    run_jobs("region_settings", "automatic_restarts")
+    reconcile_now(first, 3)
+    assert first.operations.get(kind="restart").state == "failed"
+    region.faults.clear()
+
+
+def run_self_test():
+    """Run the queued test as far as its cluster's start. The region has no engine for the other checks."""
+
+    def stop_after_start(result):
+        if result.check == Check.START and result.outcome == Outcome.PASSED:
+            raise runs.Interrupted
+
+    assert runs.query_queued().exists()
+    return runs.run_now(get_region(), runs.RunOptions(on_result=stop_after_start))
+
+
+def test_settings_are_on_trial_until_a_cluster_has_served_with_them(create_outdated):
     (first,) = create_outdated("resilient")
-    assert region_settings.are_on_trial("pretend", "new"), "a worker may see them before the clock process does"
-    run_jobs("automatic_restarts", "region_settings", "region_settings")
-    assert region_settings.are_on_trial("pretend", "new")
+    run_jobs("region_settings", "automatic_restarts")
+    reconcile_now(first)
+    assert get_region().tried_settings != "new"
 
     reconcile_now(first, 8)
+
+    assert (get_region().tried_settings, get_region().settings_tried_by_replicas) == ("new", "new")
+
+
+def test_a_restart_by_a_worker_with_the_earlier_settings_is_no_trial(create_outdated, region):
+    first, *_ = create_outdated("resilient", "resilient", "resilient")
+    run_jobs("region_settings", "automatic_restarts")
+    region.settings_digest = ""
+    reconcile_now(first, 8)
+    assert first.operations.get(kind="restart").state == "succeeded"
+    region.settings_digest = "new"
+
+    run_jobs("automatic_restarts")
+
+    assert count_restarts() == 2
+
+
+def test_a_worker_with_the_earlier_settings_does_not_take_back_a_trial(create_outdated, region):
+    first, second = create_outdated("resilient", "small")
+    run_jobs("region_settings", "automatic_restarts")
+    reconcile_now(first, 8)
+    region.settings_digest = ""
+
+    reconcile_now(second)
+
+    assert get_region().tried_settings == "new"
+
+
+def test_a_single_node_passes_the_trial_only_for_single_nodes(alice, create_outdated):
+    create_outdated("resilient", "resilient")
     run_jobs("region_settings")
 
-    assert not region_settings.are_on_trial("pretend", "new")
+    create_healthy(alice, cluster_request(name="later"))
+    run_jobs("automatic_restarts")
+
+    assert get_region().tried_settings == "new"
+    assert count_restarts() == 1
+
+
+def test_self_tests_overrule_a_first_restart_that_has_failed_for_its_clusters_sake(create_outdated, region):
+    first, *_ = create_outdated("resilient", "resilient", "resilient")
+    stall_first_restart(first, region)
+
+    for _ in ("with one node", "with three"):
+        run_jobs("automatic_restarts", "region_settings")
+        assert count_restarts() == 1
+        run_self_test()
+        SelfTest.objects.update(created_at=Now() - region_settings.SELF_TEST_INTERVAL)
+    run_jobs("automatic_restarts", "region_settings")
+
+    assert count_restarts() == 3
+    assert not runs.query_queued().exists()
+
+
+def test_a_self_test_tries_the_settings_for_sleepers_and_is_repeated_if_it_fails(alice, region, monkeypatch):
+    monkeypatch.setattr(region_settings, "RESTART_TIME", timedelta())
+    create_healthy(alice, cluster_request())
+    Cluster.objects.update(is_asleep=True, due_at=Now() + timedelta(hours=6))
+    region.settings_digest = "new"
+    region.faults["start"] = [Permanent("A policy in the region rejected the pod.")]
+    run_jobs("region_settings")
+    assert run_self_test().results[Check.START]["outcome"] == Outcome.FAILED
+    run_jobs("region_settings")
+    assert not runs.query_queued().exists()
+    assert not Cluster.objects.filter(due_at__lt=Now() + timedelta(hours=1)).exists()
+
+    monkeypatch.setattr(region_settings, "SELF_TEST_INTERVAL", timedelta())
+    run_jobs("region_settings")
+    run_self_test()
+    run_jobs("region_settings")
+
+    assert get_region().tried_settings == "new"
+    assert Cluster.objects.filter(due_at__lt=Now() + timedelta(seconds=1)).exists()
+    assert not runs.query_queued().exists()
+
+
+def test_no_self_test_runs_while_no_cluster_waits_for_it(create_outdated):
+    create_outdated("small", "resilient")
+
+    run_jobs("region_settings", "automatic_restarts", "region_settings")
+
+    assert not SelfTest.objects.exists()

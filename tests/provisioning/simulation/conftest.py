@@ -29,6 +29,7 @@ DELETE FROM provisioning_operation;
 DELETE FROM provisioning_backup;
 DELETE FROM provisioning_cluster;
 DELETE FROM provisioning_keptfigures;
+DELETE FROM provisioning_selftest;
 DELETE FROM provisioning_region WHERE backend = 'simulated';
 """
 

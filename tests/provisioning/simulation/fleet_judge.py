@@ -146,9 +146,8 @@ class FleetJudge:
         neighbours = self._list_neighbours()
         stopped = [node for engine in neighbours for node in engine.nodes.values() if node.lacks_pool]
         assert len(stopped) <= 1, "A wrong value was rolled out further than to one pod."
-        if any(len(engine.nodes) > 1 for engine in neighbours):
-            sleepers = [engine for engine in neighbours if engine.nodes[0].is_asleep]
-            assert all(it.template_pool in self.region.pools for it in sleepers), "A sleeper has an untried value."
+        sleepers = [engine for engine in neighbours if engine.nodes[0].is_asleep]
+        assert all(it.template_pool in self.region.pools for it in sleepers), "A sleeper has an untried value."
 
     def check_healing(self) -> None:
         """No pod waits for a pool that the region's values no longer select."""

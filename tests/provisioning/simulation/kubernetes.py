@@ -15,10 +15,11 @@ from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.connection import ApiConnection
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.client.throttle import Throttle
-from provisioning.backends.kubernetes.failed_starts import list_failed_pods
+from provisioning.backends.kubernetes.failed_starts import FailedStarts
 from provisioning.backends.kubernetes.objects.names import SETTINGS_DIGEST, WAKE_AT
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
+from provisioning.backends.kubernetes.pod_settings import find_kept_kinds
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster
@@ -67,13 +68,21 @@ class KubernetesView:
 
     def list_failed_nodes(self) -> list[int]:
         """Return the nodes whose pods a repair replaces."""
-        return list(list_failed_pods(self.desired, self._build_workload(), settings_with(self.pool).start_digest))
+        failed_starts = FailedStarts(self.desired, self._build_workload(), settings_with(self.pool).start_digest)
+        return list(failed_starts.pods) if failed_starts.need_repair else []
+
+    def keeps_template(self) -> bool:
+        """Return whether a comparison and a repair leave out the pods' template."""
+        kept = find_kept_kinds(self.desired, self._build_workload(), settings_with(self.pool).start_digest)
+        return bool(kept.unapplied)
 
     def _build_workload(self) -> Workload:
         engine = self.engine
         awake = {node_id: node for node_id, node in engine.nodes.items() if node.is_running and not node.is_asleep}
         stateful_set = objects.workload(replicas=max(awake, default=-1) + 1)
         stateful_set["spec"]["template"] = _with_pool(objects.pod(engine.template), engine.template_pool)
+        requires_data = {"name": "FLOWPLANE_ENGINE_REQUIRE_DATA", "value": "true"}
+        stateful_set["spec"]["template"]["spec"]["containers"][0]["env"].append(requires_data)
         if any(node.is_asleep or node.is_waking for node in engine.nodes.values()):
             stateful_set["metadata"]["annotations"][WAKE_AT] = str(int(objects.NOW.timestamp()) + _DAY)
         pods = {node_id: Pod(self._build_pod(node_id, node)) for node_id, node in awake.items()}

@@ -13,8 +13,7 @@ from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeStatus, Transfer
-from provisioning.backends.engine.stores.encryption import derive_key_id
-from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
+from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT, derive_key_id
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     Endpoint,
@@ -130,24 +129,24 @@ class SimulatedRegion(FakeRegion):
 
     def _compare_with_values(self, observed, engine, desired):
         """Add what the Kubernetes backend makes of earlier values and keys."""
+        running = {node.pool for node in engine.nodes.values() if node.is_running and not node.is_asleep}
+        observed = replace(observed, has_present_settings=running == {self.pool})
         pools = {engine.template_pool, *(node.pool for node in engine.nodes.values())}
         has_earlier_key = engine.master_key != settings.MASTER_KEYS[0]
         if engine.template is None or (pools == {self.pool} and not has_earlier_key):
             return observed
         drift = SEALING_KEYS_DRIFT if has_earlier_key else ""
-        if engine.template_pool != self.pool and not self._awaits_restart(engine, desired):
+        view = kubernetes.KubernetesView(engine, desired, self.pool)
+        if engine.template_pool != self.pool and not view.keeps_template():
             drift = "StatefulSet engine differs"
-        found = kubernetes.KubernetesView(engine, desired, self.pool).observe(drift).report()
+        found = view.observe(drift).report()
         return replace(
             observed,
+            nodes=tuple(replace(it, has_failed_start=found.node(it.node_id).has_failed_start) for it in observed.nodes),
             drift=observed.drift or found.drift,
             has_outdated_settings=found.has_outdated_settings,
             repairs_asleep=found.repairs_asleep,
         )
-
-    def _awaits_restart(self, engine, desired):
-        staying = (node for node in engine.nodes.values() if node.is_running and node.stopped_at is None)
-        return any(node.settings.digest != desired.digest or node.timeline != desired.data.timeline for node in staying)
 
     def _observe(self, engine, node_id, report, desired):
         node = engine.nodes[node_id]
@@ -274,8 +273,9 @@ class SimulatedRegion(FakeRegion):
         engine = self._engine_of(desired, fencing_token)
         if engine.template is None:
             return
-        failed = kubernetes.KubernetesView(engine, desired, self.pool).list_failed_nodes()
-        if failed or not self._awaits_restart(engine, desired):
+        view = kubernetes.KubernetesView(engine, desired, self.pool)
+        failed = view.list_failed_nodes()
+        if failed or not view.keeps_template():
             engine.template_pool = self.pool
         if not any(node.is_asleep for node in engine.nodes.values()):
             engine.master_key = settings.MASTER_KEYS[0]

@@ -17,7 +17,6 @@ from provisioning.selectors.moves import find_recovery_source
 from provisioning.services.moves.requests import move_cluster
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
-from tests.periodic_jobs import run_jobs
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
 from tests.provisioning.simulation.requests import REQUESTS
@@ -354,18 +353,16 @@ def test_drift_wakes_a_sleeper_only_if_its_repair_needs_the_node(world, judge, r
     assert (world.region.wakes == 0) is repairs_asleep
 
 
-def test_a_sleeper_gets_no_settings_that_are_still_on_trial(world, judge):
-    run_jobs("region_settings")
+def test_a_sleeper_gets_new_settings_once_a_self_test_has_started_with_them(world, judge):
+    world.repeat_jobs("region_settings")
     world.region.pool = "second"
-    Cluster.objects.update(due_at=database_now())
-    run_jobs("region_settings")
 
-    world.run(180)
+    world.run(600)
     assert world.engine.template_pool == "first"
     assert "RegionSettingsChanged" in str(world.row.conditions)
 
-    run_jobs("region_settings")
-    world.run(10)
+    world.region.pools.add("second")
+    world.run(900)
     assert (world.engine.template_pool, world.region.wakes) == ("second", 0)
 
 

@@ -4,12 +4,17 @@ from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import count
+from types import SimpleNamespace
+from unittest import mock
 
 from provisioning import reconciler, selectors, sql, workqueue
+from provisioning.domain.self_tests import Check, Outcome
 from provisioning.models import Cluster, Operation
 from provisioning.reconciler import engine_access
 from provisioning.services.cluster import schedules
 from provisioning.services.moves import remains
+from provisioning.services.self_tests import runs as self_tests
+from provisioning.services.self_tests import temporary_cluster
 from tenants.actor import Actor
 from tests.periodic_jobs import run_jobs
 from tests.provisioning.simulation.clock import DatabaseClock
@@ -106,6 +111,23 @@ class World:
     def _run_jobs(self):
         self._jobs_due_at = self.clock.seconds + MINUTE
         run_jobs(*self._jobs)
+        for test in self_tests.query_queued():
+            self._run_self_test(test.region)
+
+    def _run_self_test(self, region):
+        """Run it as far as its cluster's start, because the other checks need a real engine."""
+
+        def pause(seconds):
+            self.clock.set(self.clock.seconds + seconds)
+
+        def stop_after_start(result):
+            if (result.check, result.outcome) == (Check.START, Outcome.PASSED):
+                raise self_tests.Interrupted
+
+        simulated_time = SimpleNamespace(monotonic=lambda: self.clock.seconds, sleep=pause)
+        with mock.patch.object(temporary_cluster, "time", simulated_time):
+            test = self_tests.run_now(region, self_tests.RunOptions(step_seconds=5, on_result=stop_after_start))
+        self.note(f"a self-test's start has {test.results[Check.START]['outcome']}")
 
     def stop_flowplane(self, seconds):
         """Let time pass for the engines alone."""

@@ -13,6 +13,8 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster
 
 KEY_ID_BYTES = 8
+# Only a running node encrypts its data with a new key, so this is the one drift for which a sleeper is woken.
+SEALING_KEYS_DRIFT = "the sealing keys have changed"
 
 
 def derive_encryption_keys(desired: DesiredCluster, store: BackupStore | None) -> str:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from provisioning.backends.engine.node import CONTINUING_EXIT, explain_exit, restore_from
@@ -45,6 +45,8 @@ MAX_MESSAGE_LENGTH = 300
 STARTING_MESSAGE = "The engine is starting."
 # A kubelet kills a pod after the grace period, so one that lasts this long is out of its kubelet's reach.
 STUCK_SECONDS = 2 * STOP_GRACE_SECONDS
+# A kubelet may report an exit only after it has started the next process. Losing readiness takes three failed probes.
+_REPORT_DELAY = timedelta(seconds=3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +137,15 @@ class Pod:
         """Return how long a machine has had the pod, or 0 if none has."""
         since = self._status.get("startTime") or self._condition("PodScheduled").get("lastTransitionTime")
         return (now - parse_time(str(since))).total_seconds() if self.machine and since else 0.0
+
+    def starting_seconds(self, now: datetime) -> float:
+        """Return how long the engine's process has run without ever being ready, or 0."""
+        started_at = ((self.engine.get("state") or {}).get("running") or {}).get("startedAt")
+        ready = self._condition("Ready")
+        if not started_at or ready.get("status") != "False" or not ready.get("lastTransitionTime"):
+            return 0.0
+        has_been_ready = parse_time(str(ready["lastTransitionTime"])) > parse_time(str(started_at)) + _REPORT_DELAY
+        return 0.0 if has_been_ready else (now - parse_time(str(started_at))).total_seconds()
 
     def ready_seconds(self, now: datetime) -> float:
         """Return how long the pod has been ready, or 0 if it is not ready."""

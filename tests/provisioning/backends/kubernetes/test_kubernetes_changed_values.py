@@ -8,11 +8,11 @@ import pytest
 
 from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes import sleep
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
-from provisioning.backends.kubernetes.objects.names import WAKE_AT
-from provisioning.backends.kubernetes.start_keys import SEALING_KEYS_DRIFT
+from provisioning.backends.kubernetes.objects.names import SYSTEM, WAKE_AT
 from provisioning.backends.kubernetes.workload import read_workload
 from tests.charts.cases import merged
 from tests.provisioning.backends.conftest import served_store
@@ -80,9 +80,60 @@ def test_a_sleeper_gets_new_values_and_repairs_without_a_wake(harness):
         assert (workload.replicas, workload.wake_at) == (0, wake_at)
         assert workload.template.raw["metadata"]["labels"]["pool"] == "second"
         assert harness.namespace(desired).get("resourcequota")["items"]
-        before = changed.requests
-        changed.observe(desired)
-        assert changed.requests - before <= observed.observe_requests
+
+
+def count_requests(backend, desired):
+    before = backend.requests
+    backend.observe(desired)
+    return backend.requests - before
+
+
+def test_a_sleeper_costs_fewer_requests_than_an_idle_cluster(harness):
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        harness.await_serving(desired)
+        idle = count_requests(harness.backend, desired)
+        put_to_sleep(harness, desired)
+        on_trial = replace(desired, tried_settings=harness.settings.start_digest)
+
+        assert count_requests(harness.backend, desired) < idle
+        assert count_requests(with_values(harness, HARMLESS), on_trial) < idle
+
+
+@pytest.mark.parametrize("is_asleep", [True, False])
+def test_untried_values_reach_no_template_but_other_drift_is_repaired(harness, is_asleep):
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        harness.await_serving(desired)
+        if is_asleep:
+            put_to_sleep(harness, desired)
+        template = read(harness, desired).template
+        harness.namespace(desired).kubectl("delete", "networkpolicy", "--all")
+        on_trial = replace(desired, tried_settings=harness.settings.start_digest)
+
+        observed = converge(with_values(harness, MISTYPED), on_trial, harness.next_token)
+
+        assert observed.has_outdated_settings
+        assert read(harness, desired).template == template
+        assert harness.namespace(desired).get("networkpolicy")["items"]
+
+
+def test_a_template_keeps_the_secret_that_untried_values_no_longer_name(harness):
+    harness.cluster.inside(SYSTEM).kubectl("create", "secret", "generic", "first-registry")
+    settings = replace(harness.settings, values=merged(harness.settings.values, naming_secret("first-registry")))
+    before = KubernetesHarness(settings, harness.cluster)
+    with new_cluster(before) as desired:
+        put_to_sleep(before, desired)
+        before.namespace(desired).kubectl("delete", "networkpolicy", "--all")
+        mistyped = with_values(harness, naming_secret("frist-registry"))
+
+        converge(mistyped, replace(desired, tried_settings=settings.start_digest), before.next_token)
+
+        assert before.namespace(desired).get("secret/first-registry")
+
+
+def naming_secret(name):
+    return {"image": {"pullSecrets": [name]}}
 
 
 def test_a_repair_does_not_stop_a_cluster_that_has_just_woken(harness):
@@ -94,7 +145,7 @@ def test_a_repair_does_not_stop_a_cluster_that_has_just_woken(harness):
         harness.namespace(desired).kubectl("scale", "statefulset/engine", "--replicas=1")
 
         with pytest.raises(ObjectChanged):
-            changed._writer.apply_to_sleeper(desired, fenced, asleep)
+            changed._writer.apply_around_pods(desired, fenced, asleep)
 
         assert read(harness, desired).replicas == 1
 
@@ -143,6 +194,23 @@ def test_a_corrected_value_heals_a_rolling_restart_that_the_wrong_one_has_halted
 
         assert all(node.healthy and node.digest == restarted.digest for node in observed.nodes)
         assert not observed.has_outdated_settings
+        assert list_volumes(harness, desired) == volumes
+
+
+def test_a_corrected_value_heals_a_cluster_without_a_majority_while_a_change_waits(harness):
+    with new_cluster(harness, size=REPLICATED) as desired:
+        reconcile_fully(harness, desired)
+        harness.await_serving(desired)
+        volumes = list_volumes(harness, desired)
+        converge(with_values(harness, MISTYPED), desired, harness.next_token)
+        for node_id in (1, 2):
+            harness.namespace(desired).delete_pod(f"engine-{node_id}")
+            await_unscheduled(harness, desired, node_id)
+        restarted = replace(desired, requested_restarts=1)
+
+        observed = reconcile_fully(harness, restarted)
+
+        assert all(node.healthy and node.digest == restarted.digest for node in observed.nodes)
         assert list_volumes(harness, desired) == volumes
 
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from provisioning.backends.kubernetes.failed_starts import FailedStarts
 from provisioning.backends.kubernetes.objects.names import SETTINGS_DIGEST
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
@@ -14,7 +15,19 @@ from tests.provisioning.backends import kubernetes_objects as single
 UNSCHEDULED = [{"type": "PodScheduled", "status": "False", "message": "0/3 nodes are available."}]
 SILENT = [{"type": "Ready", "status": "False"}, {"type": "ContainersReady", "status": "True"}]
 NO_IMAGE = [{"name": "engine", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]
+
+
+def running_unready(*, started, unready_since):
+    """Return a pod whose process has run, and has not been ready, for these numbers of seconds."""
+    conditions = [{"type": "Ready", "status": "False", "lastTransitionTime": single.stamp(unready_since)}]
+    containers = [{"name": "engine", "state": {"running": {"startedAt": single.stamp(started)}}}]
+    return single.pod(age_seconds=started + 5, conditions=conditions, containerStatuses=containers)
+
+
 PODS = {
+    "never ready": (running_unready(started=130, unready_since=135), True),
+    "loading its data": (running_unready(started=100, unready_since=105), False),
+    "no longer ready": (running_unready(started=600, unready_since=300), False),
     "unscheduled": (single.pod(age_seconds=1, phase="Pending", conditions=UNSCHEDULED), True),
     "without its image": (single.pod(age_seconds=1, phase="Pending", containerStatuses=NO_IMAGE), True),
     "in a crash loop": (single.exited(1), True),
@@ -51,5 +64,20 @@ def test_a_pod_stays_whose_volume_would_go_with_it():
     assert not is_replaced(pod, desired=has_data, deletionTimestamp=single.stamp(5))
 
 
+def test_untried_values_replace_a_pod_only_if_its_obstacle_lasts():
+    on_trial = replace(single.DESIRED, tried_settings="earlier")
+
+    assert not is_replaced(PODS["unscheduled"][0], desired=on_trial)
+    assert is_replaced(single.pod(age_seconds=31, phase="Pending", conditions=UNSCHEDULED), desired=on_trial)
+
+
 def test_a_change_that_the_planner_has_not_begun_does_not_come_with_the_values():
     assert not is_replaced(PODS["unscheduled"][0], desired=replace(single.DESIRED, requested_restarts=1))
+
+
+@pytest.mark.parametrize(("known_pods", "is_refused"), [(0, True), (1, False)])
+def test_a_template_is_renewed_only_if_its_pod_cannot_be_created(known_pods, is_refused):
+    stateful_set = single.workload() | {"status": {"replicas": known_pods}}
+    stateful_set["spec"]["template"]["metadata"]["annotations"][SETTINGS_DIGEST] = "earlier"
+
+    assert FailedStarts(single.DESIRED, Workload(stateful_set), "present").need_repair is is_refused
