@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from uuid import uuid4
 
 import psutil
+import pytest
 
 from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend
@@ -21,13 +22,15 @@ from provisioning.domain.spec import DesiredCluster, DesiredRelease, Lifecycle, 
 from provisioning.executor import execute
 from provisioning.planner import next_action
 from tests.engine_releases import CURRENT_RELEASE
+from tests.kubernetes_api import KubectlError
 from tests.provisioning.backends.conftest import THREE_NODES
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, with_retries
 from tests.provisioning.backends.contract_harnesses import Harness, client, find_nodes
-from tests.provisioning.backends.kubernetes_faults import unmountable_volume
+from tests.provisioning.backends.kubernetes_faults import unmountable_volume, unscheduled_pod
 from tests.provisioning.backends.ledger import retried
 from tests.provisioning.backends.node_faults import unusable_lock
 from tests.provisioning.simulation.engines import NodeFault
+from tests.provisioning.simulation.kubernetes import NO_ADDRESS
 from tests.provisioning.simulation.region import SimulatedRegion
 
 POLL_SECONDS = 1.0
@@ -146,6 +149,9 @@ class SimulatedCluster(BreakableCluster):
     def unable_to_start(self):
         return self._with_fault(NodeFault.CANNOT_START)
 
+    def unscheduled(self):
+        return self._with_fault(NodeFault.UNSCHEDULED)
+
     def accepts_work(self):
         return self._engine.serves
 
@@ -228,6 +234,16 @@ class KubernetesCluster(RealCluster):
 
     def unable_to_start(self):
         return unmountable_volume(self._harness.namespace(self.desired), 0)
+
+    @contextmanager
+    def unscheduled(self):
+        namespace = self._harness.namespace(self.desired)
+        path = f"/api/v1/namespaces/{namespace.name}/pods/engine-0:9600/proxy/status"
+        with unscheduled_pod(namespace, 0):
+            # The simulation gives the backend a copy of this answer.
+            with pytest.raises(KubectlError, match=f"^{NO_ADDRESS['message']}$"):
+                namespace.cluster.api.request("GET", path)
+            yield
 
 
 def _has_open(process: psutil.Process, file: Path) -> bool:

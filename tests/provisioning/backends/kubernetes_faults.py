@@ -46,32 +46,41 @@ def crash_loop(namespace: Namespace, node_id: int) -> Iterator[None]:
 
 
 @contextmanager
+def unscheduled_pod(namespace: Namespace, node_id: int) -> Iterator[None]:
+    """Replace a node's pod with one that no machine takes, as if its volume's zone were lost. Once for each volume."""
+    cluster, label, pod = namespace.cluster, namespace.name, f"engine-{node_id}"
+    real_machine = namespace.get(f"pod/{pod}")["spec"]["nodeName"]
+    term = {"matchExpressions": [{"key": label, "operator": "Exists"}]}
+    affinity = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    cluster.kubectl("patch", "pv", find_volume(namespace, node_id)["metadata"]["name"], "-p", json.dumps(affinity))
+    try:
+        namespace.delete_pod(pod)
+        assert eventually(lambda: bool(namespace.get(f"pod/{pod}")))
+        yield
+    finally:
+        cluster.kubectl("label", "node", real_machine, f"{label}=true")
+
+
+@contextmanager
 def lost_machine(namespace: Namespace, node_id: int) -> Iterator[None]:
     """Move a node's pod to a machine that reports it ready once, and then falls silent.
 
     Kubernetes notices that after about a minute. The machine has no kubelet, so a deleted pod never ends.
     """
     cluster, name, pod = namespace.cluster, namespace.name, f"engine-{node_id}"
-    real_machine = namespace.get(f"pod/{pod}")["spec"]["nodeName"]
     ready = {"type": "Ready", "status": "True"}
     metadata = {"name": name, "labels": {"type": "simulated"}}
     cluster.api.request("POST", "/api/v1/nodes", {"metadata": metadata, "status": {"conditions": [ready]}})
     try:
-        # The volume's affinity keeps the scheduler from placing the next pod, until a machine has this label.
-        term = {"matchExpressions": [{"key": name, "operator": "Exists"}]}
-        affinity = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
-        cluster.kubectl("patch", "pv", find_volume(namespace, node_id)["metadata"]["name"], "-p", json.dumps(affinity))
-        namespace.delete_pod(pod)
-        assert eventually(lambda: bool(namespace.get(f"pod/{pod}")))
-        binding = {"metadata": {"name": pod}, "target": {"kind": "Node", "name": name}}
-        cluster.api.request("POST", f"/api/v1/namespaces/{name}/pods/{pod}/binding", binding)
-        status = {
-            "phase": "Running",
-            "conditions": [ready, {"type": "ContainersReady", "status": "True"}],
-            "containerStatuses": [{"name": "engine", "ready": True, "state": {"running": {}}}],
-        }
-        namespace.kubectl("patch", "pod", pod, "--subresource=status", "-p", json.dumps({"status": status}))
-        yield
+        with unscheduled_pod(namespace, node_id):
+            binding = {"metadata": {"name": pod}, "target": {"kind": "Node", "name": name}}
+            cluster.api.request("POST", f"/api/v1/namespaces/{name}/pods/{pod}/binding", binding)
+            status = {
+                "phase": "Running",
+                "conditions": [ready, {"type": "ContainersReady", "status": "True"}],
+                "containerStatuses": [{"name": "engine", "ready": True, "state": {"running": {}}}],
+            }
+            namespace.kubectl("patch", "pod", pod, "--subresource=status", "-p", json.dumps({"status": status}))
+            yield
     finally:
-        cluster.kubectl("label", "node", real_machine, f"{name}=true")
         cluster.kubectl("delete", "node", name)

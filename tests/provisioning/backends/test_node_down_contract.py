@@ -7,6 +7,7 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine.access import send_revocations
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.health import DOWN_SECONDS, HUNG_AT_START_SECONDS, HUNG_SECONDS, NodeState, assess
 from provisioning.domain.spec import BackupRef, DesiredData, TaskState
 from tests.provisioning.backends.breakable_clusters import KubernetesCluster, LocalCluster, SimulatedCluster
@@ -93,6 +94,25 @@ def test_a_node_that_cannot_start_counts_as_down_and_never_as_hung(cluster):
         assert node_0_after(cluster, DOWN_SECONDS).is_down
         assert not node_0_after(cluster, HUNG_AT_START_SECONDS).is_hung
         assert cluster.accepts_work()
+
+
+# A local region has no scheduler.
+@pytest.mark.parametrize("shared", [REGIONS[0], REGIONS[2]], indirect=True)
+def test_an_unscheduled_node_costs_only_its_own_figures_and_returns_by_itself(cluster):
+    cluster_id, backend = cluster.desired.cluster_id, cluster.backend
+    with cluster.unscheduled():
+        await_majority(cluster, NodeState.SILENT)
+        cluster.observe_until(lambda: serves_without_node_0(cluster) and not cluster.observed.node(0).stopping)
+
+        node = cluster.observed.node(0)
+        assert (node.running, node.responds, node.run, node.has_failed_start) == (True, False, "", False)
+        assert node_0_after(cluster, DOWN_SECONDS).is_down
+        assert not node_0_after(cluster, HUNG_AT_START_SECONDS).is_hung
+        statuses = [backend.read_figures(cluster_id, node_id).status for node_id in cluster.desired.node_ids]
+        assert statuses == [NodeStatus.NO_RESPONSE, NodeStatus.SERVING, NodeStatus.SERVING]
+        assert cluster.accepts_work()
+
+    cluster.observe_until(lambda: cluster.health.is_whole)
 
 
 @pytest.fixture(scope="class")
