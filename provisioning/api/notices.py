@@ -21,7 +21,7 @@ class NoticeUpdateSchema(serializers.Serializer[Any]):
     """News about a service notice."""
 
     id = serializers.UUIDField(help_text="Identifies the update within its notice.")
-    at = serializers.DateTimeField(help_text="When an operator added the update.")
+    at = serializers.DateTimeField(help_text="When the update was added.")
     text = serializers.CharField(help_text="The news, as plain text.")
 
 
@@ -39,9 +39,7 @@ class NoticeSchema(ResponseSchema):
     ends_at = serializers.DateTimeField(
         allow_null=True, help_text="From this time on, the notice is `ended`. Null if no end is set."
     )
-    published_at = serializers.DateTimeField(
-        allow_null=True, help_text="When an operator made it visible. Null in a draft."
-    )
+    published_at = serializers.DateTimeField(allow_null=True, help_text="When it became visible. Null in a draft.")
     updates = NoticeUpdateSchema(many=True, help_text="The newest first.")
 
     read_state = staticmethod(state_of)
