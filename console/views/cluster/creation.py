@@ -106,9 +106,12 @@ def _show_form(
 ) -> dict[str, Any]:
     """Return the form's context. The preview does not wait for a name, because the name changes nothing in it."""
     values = form.read_values()
-    named = make_form(values | {"name": values.get("name") or uuid4().hex})
     kept = {name: values.get(name) for name in ("name", "stage", "from_backup", "from_cluster", "as_of")}
     context = {"form": form, **show_sizes(actor, form, reverse("console:cluster_new"), **kept)}
+    if not form.is_bound:
+        # A preview takes more statements than all the rest, so the page asks for it after it has loaded.
+        return context
+    named = make_form(values | {"name": values.get("name") or uuid4().hex})
     return context | (show_change(_creation(actor, named, point)) if named.is_valid() else {})
 
 

@@ -65,7 +65,7 @@ def test_a_bad_name_is_asked_for_again_without_another_mail(client):
 @pytest.mark.parametrize(
     ("prepare", "shown"),
     [
-        (make_price_book, "A month afterwards"),
+        (make_price_book, "Prices are for a running month"),
         (lambda: Region.objects.update(is_open=False), "No region is accepting new clusters."),
     ],
     ids=["price", "refusal"],

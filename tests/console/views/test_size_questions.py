@@ -64,7 +64,7 @@ def test_the_answers_select_the_nearest_size(browser, alice, form_data, answers,
 
 def test_the_button_does_not_create_another_size_than_the_one_shown(browser, alice, form_data):
     session = browser(alice)
-    shown = session.get(page("cluster_new")).context["shown"]
+    shown = answer(session, form_data).context["shown"]
     answers = {"replication_factor": 3, "memory_mib": 384, "nodes": 1}
 
     response = session.post(page("cluster_new"), form_data | answers | {"preview_id": shown.id})
@@ -75,10 +75,10 @@ def test_the_button_does_not_create_another_size_than_the_one_shown(browser, ali
 
 def test_a_first_cluster_needs_only_a_name(browser, alice):
     session = browser(alice)
-    context = session.get(page("cluster_new")).context
-    unchanged = context["form"].read_values() | {"preview_id": context["shown"].id}
+    unchanged = session.get(page("cluster_new")).context["form"].read_values()
+    shown = answer(session, unchanged).context["shown"]
 
-    session.post(page("cluster_new"), unchanged | {"name": "orders"})
+    session.post(page("cluster_new"), unchanged | {"name": "orders", "preview_id": shown.id})
 
     assert clusters(alice).get().size_id == "micro"
 
