@@ -10,14 +10,6 @@ ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/index.md"
 # The path in a Markdown link to another file.
 LINK = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
-# Pages that a release has had, and the sections that replace them. Bookmarks still name them.
-MOVED_PAGES = {
-    "docs/billing/payments.md": "docs/billing/invoices.md#paying-invoices",
-    "docs/run/comparison.md": "docs/run/monitors.md#comparing-a-monitor-with-a-model",
-    "docs/run/editor.md": "docs/run/models.md#editing",
-    "docs/run/maintenance.md": "docs/run/changing-a-cluster.md#maintenance-windows",
-    "docs/run/scim.md": "docs/run/sign-in.md#members-from-your-directory-scim",
-}
 
 
 def resolve(page: str, path: str) -> str:

@@ -33,7 +33,7 @@ _STOP_WORD = re.compile(
 _SECONDARY_PAGES = (
     "CHANGELOG.md",
     "docs/admin/former-engines.md",
-    "docs/adr/",
+    "docs/design/",
     "docs/develop/",
     "docs/reference/cli.md",
     "docs/reference/rest-",

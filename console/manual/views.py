@@ -11,7 +11,8 @@ from django.template.loader import render_to_string
 from django.views.decorators.http import require_safe
 from markdown_it import MarkdownIt
 
-from console.manual.pages import INDEX, LINK, MOVED_PAGES, ROOT, find_linked_files, read_contents, resolve
+from console.manual.moved_pages import MOVED_PAGES
+from console.manual.pages import INDEX, LINK, ROOT, find_linked_files, read_contents, resolve
 from console.manual.search import MAX_QUERY_LENGTH, SearchIndex
 from console.manual.sections import split_sections
 from console.manual.topics import manual_url

@@ -1,4 +1,7 @@
-"""What a node and the control plane agree on about an unused cluster (docs/adr/0061)."""
+"""What a node and the control plane agree on about an unused cluster.
+
+Design: docs/design/sleep.md#dozing-and-sleeping
+"""
 
 from __future__ import annotations
 

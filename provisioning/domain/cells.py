@@ -1,6 +1,8 @@
-"""Which nodes and partitions belong to which cell of a cluster (docs/adr/0044). Pure.
+"""Which nodes and partitions belong to which cell of a cluster. Pure.
 
 Cells are equal, and numbered from 1. Node ids and partitions count through the whole cluster.
+
+Design: docs/design/cells.md#exchanging-requests
 """
 
 from __future__ import annotations

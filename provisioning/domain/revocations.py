@@ -1,4 +1,7 @@
-"""Which nodes have carried out *Revoke access*, and when a revocation is safe (docs/adr/0038). Pure."""
+"""Which nodes have carried out *Revoke access*, and when a revocation is safe. Pure.
+
+Design: docs/design/access.md#revocations
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The sleep of an unused cluster (docs/adr/0061). Unlike a calendar's sleep, it is no suspension. Pure."""
+"""The sleep of an unused cluster. Unlike a calendar's sleep, it is no suspension. Pure.
+
+Design: docs/design/sleep.md#dozing-and-sleeping
+"""
 
 from __future__ import annotations
 

@@ -127,7 +127,9 @@ class DesiredData:
 
 @dataclass(frozen=True, slots=True)
 class DesiredPlacement:
-    """What moves and recoveries add to a cluster's desired state (docs/adr/0032).
+    """What moves and recoveries add to a cluster's desired state.
+
+    Design: docs/design/backups.md#the-control-planes-part
 
     Attributes:
         number: the generation of the move that brought it here, or 0. The engine stops when it learns of a higher one.

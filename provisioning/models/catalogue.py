@@ -47,7 +47,7 @@ class Region(models.Model):
     )
     total_memory_gib = models.PositiveIntegerField("total memory in GiB", null=True, blank=True, help_text=_TOTAL_HELP)
     total_cores = models.PositiveIntegerField("total CPU cores", null=True, blank=True, help_text=_TOTAL_HELP)
-    # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
+    # Counts clusters in any state. Database triggers maintain it (docs/design/regions.md#limits-and-placement).
     cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
     # The only organizations that see and use it. Empty: all do.
     reserved_for = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)

@@ -1,4 +1,7 @@
-"""The progress of a move or recovery, and what it leaves behind (docs/adr/0032)."""
+"""The progress of a move or recovery, and what it leaves behind.
+
+Design: docs/design/backups.md#the-control-planes-part
+"""
 
 from __future__ import annotations
 

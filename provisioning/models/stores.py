@@ -1,4 +1,7 @@
-"""Which stores have a folder of a cluster (docs/adr/0031). Only the system role can read this."""
+"""Which stores have a folder of a cluster. Only the system role can read this.
+
+Design: docs/design/backups.md#stores-and-their-keys
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What a kind of operation declares about itself (docs/adr/0049). `kinds` has the declarations."""
+"""What a kind of operation declares about itself. `kinds` has the declarations.
+
+Design: docs/design/operations.md#declared-operations
+"""
 
 from __future__ import annotations
 

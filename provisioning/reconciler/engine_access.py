@@ -1,8 +1,10 @@
-"""Send revocations to engines, and copy the changes that clients made there into the audit trail (docs/adr/0038).
+"""Send revocations to engines, and copy the changes that clients made there into the audit trail.
 
 The clock process delivers each new revocation, so that it does not wait in the workers' queue. In addition, a
 reconciliation contacts each node whose status shows a missing revocation or unaudited changes. Both also happen while
 the cluster is paused or its region is in maintenance, and a failure does not block the reconciliation.
+
+Design: docs/design/access.md#revocations
 """
 
 from __future__ import annotations

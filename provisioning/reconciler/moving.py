@@ -1,9 +1,11 @@
-"""Reconcile a cluster that is on its way to another region (docs/adr/0032).
+"""Reconcile a cluster that is on its way to another region.
 
 The source is the engine in the old region, and the target is the engine in the new one. The switch is the step that
 makes the new region the cluster's own. A recovery is a move away from a lost region, so it works without the source.
 
 The ordinary reconciliation keeps the source running, freezes it and backs it up. This module adds the other steps.
+
+Design: docs/design/backups.md#the-control-planes-part
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Put an unused cluster to sleep, and wake it for anything that Flowplane has to do with it (docs/adr/0061).
+"""Put an unused cluster to sleep, and wake it for anything that Flowplane has to do with it.
 
 Neither is a step of an operation: the cluster stays healthy and up to date meanwhile.
+
+Design: docs/design/sleep.md#dozing-and-sleeping
 """
 
 from __future__ import annotations

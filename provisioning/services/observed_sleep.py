@@ -1,4 +1,7 @@
-"""Record that an unused cluster sleeps, and bill it again from its first use (docs/adr/0061)."""
+"""Record that an unused cluster sleeps, and bill it again from its first use.
+
+Design: docs/design/sleep.md#dozing-and-sleeping
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Numbers the revocations of a cluster's tokens, for `provisioning` to bring them to its engine (ADR 38)."""
+"""Numbers the revocations of a cluster's tokens, for `provisioning` to bring them to its engine.
+
+Design: docs/design/access.md#revocations
+"""
 
 from __future__ import annotations
 

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from common import __version__
-from console.manual.pages import INDEX, MOVED_PAGES, find_linked_files, read_contents
+from console.manual.moved_pages import MOVED_PAGES
+from console.manual.pages import INDEX, read_contents
 from console.manual.sections import split_sections
 from tests.released.commits import RELEASED_COMMITS
 from tests.sources import list_sources
@@ -17,8 +18,8 @@ from tools.manual.site import build_site, write_redirects
 ROOT = Path(__file__).parents[2]
 FILES = list_sources(ROOT)
 PAGES = [name for name in FILES if name.endswith(".md")]
-# Decision records say why something was built, and are no part of the manual.
-MANUAL = [name for name in PAGES if name.startswith("docs/") and not name.startswith("docs/adr/")]
+MANUAL = [name for name in PAGES if name.startswith("docs/")]
+DESIGN_PAGES = [name for name in MANUAL if name.startswith("docs/design/")]
 
 
 def prose_of(page):
@@ -46,21 +47,45 @@ def test_links_lead_to_a_file_and_heading(name):
     assert [target for target in targets if not leads_somewhere(page.parent, target, page)] == []
 
 
-def test_pages_that_code_and_charts_name_exist():
+def find_in_sources(pattern):
+    """Return each match with its file. Three kinds of file may name what does not exist, and are left out."""
     with_invented_pages = "tests/architecture/test_docs.py"
-    sources = [name for name in FILES if name != with_invented_pages and not name.endswith((".png", ".xz"))]
-    named = {
-        link
+    with_former_pages = "console/manual/moved_pages.py"
+    sources = set(FILES) - {with_invented_pages, with_former_pages}
+    return {
+        (name, match)
         for name in sources
-        for link in re.findall(r"docs/[\w/.-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text("latin-1"))
+        # A released migration never changes.
+        if not name.endswith((".png", ".xz")) and not re.search(r"/migrations/\d+_\w+\.py$", name)
+        for match in re.findall(pattern, (ROOT / name).read_text("latin-1"))
     }
-    assert named
-    assert [link for link in named - MOVED_PAGES.keys() if not leads_somewhere(ROOT, link)] == []
 
 
-@pytest.mark.parametrize("page", ["architecture", "how-to-add"])
+def test_pages_that_code_and_charts_name_exist():
+    named = find_in_sources(r"docs/[\w/.-]+\.md(?:#[\w-]+)?")
+    # A test may ask for a page's former address.
+    current = {(name, link) for name, link in named if not (name.startswith("tests/") and link in MOVED_PAGES)}
+    assert current
+    assert [(name, link) for name, link in current if not leads_somewhere(ROOT, link)] == []
+
+
+def test_a_pointer_to_the_design_has_a_form_that_can_be_checked():
+    by_number = r"\bADRs? \d+|docs/adr/\d+(?![\w-])"
+    without_suffix = r"docs/design/[\w-]+(?![\w-]|\.md)"
+    assert find_in_sources(f"{by_number}|{without_suffix}") == set()
+
+
+def test_each_moved_page_leads_to_a_section():
+    assert [page for page, section in MOVED_PAGES.items() if not leads_somewhere(ROOT, section)] == []
+    assert MOVED_PAGES.keys() & set(FILES) == set()
+
+
+@pytest.mark.parametrize("page", ["docs/develop/architecture.md", "docs/develop/how-to-add.md", *DESIGN_PAGES])
 def test_paths_that_developers_are_sent_to_exist(page):
-    paths = re.findall(r"`(\w+/[\w./-]*)`", prose_of(ROOT / f"docs/develop/{page}.md"))
+    paths = re.findall(r"`(\w+/[\w./-]*)`", prose_of(ROOT / page))
+    if page in DESIGN_PAGES:
+        # Their other paths are audiences, or files that exist only at run time.
+        paths = [path for path in paths if path.endswith(("/", ".py", ".sql", ".yaml", ".lock"))]
     folders = (ROOT, ROOT / "engine/flowplane_engine")
     assert paths
     assert [path for path in paths if not any((folder / path).exists() for folder in folders)] == []
@@ -69,7 +94,6 @@ def test_paths_that_developers_are_sent_to_exist(page):
 def test_the_index_lists_every_page():
     listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
     assert set(MANUAL) - listed == {INDEX}
-    assert {name for name in FILES if name.startswith("docs/adr/")} <= find_linked_files(ROOT)
 
 
 @pytest.mark.parametrize("version", [__version__, *list(RELEASED_COMMITS)[1:]])
@@ -98,10 +122,18 @@ def test_a_bookmark_of_a_moved_section_leads_somewhere(bookmark):
     assert leads_somewhere(ROOT, bookmark)
 
 
-def test_the_site_redirects_a_moved_page(tmp_path):
+@pytest.mark.parametrize(
+    ("folder", "url"),
+    [
+        ("run/editor", "../models/#editing"),
+        ("adr/0044-cells", "../../design/cells/#exchanging-requests"),
+        ("adr", "../#design"),
+    ],
+)
+def test_the_site_redirects_a_moved_page(tmp_path, folder, url):
     write_redirects(tmp_path)
 
-    assert "url=../models/#editing" in (tmp_path / "run/editor/index.html").read_text()
+    assert f'url={url}"' in (tmp_path / folder / "index.html").read_text()
 
 
 @pytest.mark.parametrize(("link", "is_built"), [("page.md#page", True), ("page.md#gone", False), ("gone.md", False)])

@@ -57,11 +57,19 @@ def test_no_other_file_is_served(client, db, name):
     assert client.get(f"/manual/{name}").status_code == 404
 
 
-def test_a_moved_page_leads_to_its_section(client):
-    response = client.get("/manual/docs/run/editor.md")
+@pytest.mark.parametrize(
+    ("page", "section"),
+    [
+        ("docs/run/editor.md", "docs/run/models.md#editing"),
+        ("docs/adr/0044-cells.md", "docs/design/cells.md#exchanging-requests"),
+        ("docs/adr/README.md", "docs/index.md#design"),
+    ],
+)
+def test_a_moved_page_leads_to_its_section(client, page, section):
+    response = client.get(f"/manual/{page}")
 
     assert response.status_code == 302
-    assert response["Location"] == "/manual/docs/run/models.md#editing"
+    assert response["Location"] == f"/manual/{section}"
 
 
 def test_a_page_lists_its_sections(client):

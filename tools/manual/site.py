@@ -8,9 +8,10 @@ import re
 import shutil
 import subprocess
 import sys
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
-from console.manual.pages import INDEX, LINK, MOVED_PAGES, find_linked_files, read_contents, resolve
+from console.manual.moved_pages import MOVED_PAGES
+from console.manual.pages import INDEX, LINK, find_linked_files, read_contents, resolve
 
 
 def build_site(root: Path, folder: Path) -> int:
@@ -36,12 +37,18 @@ def write_redirects(site: Path) -> None:
     """Lead the address of each moved page to its section. The site has a folder for each page."""
     for name, target in MOVED_PAGES.items():
         page, _, anchor = target.partition("#")
-        old_folder = _place(name).removesuffix(".md")
-        new_folder = _place(page).removesuffix(".md")
+        old_folder = _find_folder(name)
+        new_folder = _find_folder(page)
         url = f"{posixpath.relpath(new_folder, old_folder)}/#{anchor}"
         redirect = site / old_folder / "index.html"
         redirect.parent.mkdir(parents=True, exist_ok=True)
         redirect.write_text(f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">\n', "utf-8")
+
+
+def _find_folder(page: str) -> str:
+    """Return a page's folder in the site. An index or a README stands for the folder that it lies in."""
+    path = PurePosixPath(_place(page))
+    return str(path.parent if path.stem in {"index", "README"} else path.with_suffix(""))
 
 
 def _place(name: str) -> str:

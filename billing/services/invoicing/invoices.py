@@ -84,7 +84,8 @@ def finalize_drafts(*, actor: Actor, drafts: Sequence[Invoice], now: datetime) -
 def issue_invoices(*, actor: Actor, drafts: Sequence[Invoice], now: datetime) -> None:
     """Make these drafts final as they are. Needs `lock_invoices`. Raises `NumbersHeld`."""
     issue_drafts(kind=InvoiceKind.INVOICE, drafts=drafts, now=now)
-    # The events also let a restored database notice that it lacks invoices (ADR 12).
+    # The events also let a restored database notice that it lacks invoices
+    # (docs/design/own-backup.md#a-stale-database).
     audit.record_each(
         actor, action="invoice.finalized", changes={draft: {"number": (None, draft.number)} for draft in drafts}
     )

@@ -1,4 +1,7 @@
-"""How far a node has got with a person's decision to continue after the loss of a majority (ADR 41)."""
+"""How far a node has got with a person's decision to continue after the loss of a majority.
+
+Design: docs/design/log.md#lost-disks
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The files that say how far a single node's data has become a cluster's (ADR 29). A kill may come between any two."""
+"""The files that say how far a single node's data has become a cluster's. A kill may come between any two.
+
+Design: docs/design/log.md#from-one-node-to-several
+"""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ class Layout:
         partitions: how many the whole cluster has.
         node_id: this node's number within its cell.
         message_partitions: how many partitions the cluster was created with. Messages keep their homes on these.
-        cell: this node's cell (ADR 44).
+        cell: this node's cell.
         cell_size: how many partitions each cell has; 0 in a cluster of one cell, where that can still change.
     """
 

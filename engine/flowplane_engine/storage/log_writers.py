@@ -1,6 +1,8 @@
 """Who has written the records that a node has seen, also after the log has dropped them.
 
-A log that goes on from an older copy has other writers than the lost records at the same positions had (ADR 41).
+A log that goes on from an older copy has other writers than the lost records at the same positions had.
+
+Design: docs/design/log.md#lost-disks
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The Kubernetes backend: one region whose engines are pods (docs/adr/0014)."""
+"""The Kubernetes backend: one region whose engines are pods.
+
+Design: docs/design/regions.md#engines-on-kubernetes
+"""
 
 from __future__ import annotations
 

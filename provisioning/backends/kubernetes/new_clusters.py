@@ -1,8 +1,10 @@
-"""Admit a new cluster only to room that is free, and never to the room that is kept for wakes (docs/adr/0072).
+"""Admit a new cluster only to room that is free, and never to the room that is kept for wakes.
 
 An engine's pod evicts the waker's placeholders, and a new cluster's pod would do so too. So each of its nodes is first
 tried with a *trial pod*, which has the node's size and claim, but evicts nothing. While a trial pod waits, an
 autoscaler adds a machine for it. Trial pods have StatefulSets, because Flowplane may not create pods.
+
+Design: docs/design/sleep.md#room-for-wakes
 """
 
 from __future__ import annotations

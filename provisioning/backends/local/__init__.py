@@ -14,7 +14,7 @@ This is the default backend in development, and it suits single-machine producti
     engines/<cluster id>.v1/  the same, if a former engine occupies the folder without the suffix
     guards/<cluster id>.*     fence file (highest fencing token seen) and a lock per node. They outlive the cluster,
                               so that a stale worker cannot recreate it after deletion.
-    keys/                     public token keys that the engines read (docs/adr/0003)
+    keys/                     public token keys that the engines read (docs/design/access.md#token-keys)
     register.json             region record, used to detect a stale database
     trash/                    folders being deleted
 
@@ -22,7 +22,9 @@ A former engine is not touched (`record.is_unmanaged`) until its owner stops it.
 memory and disk while it runs.
 
 Reading order: `settings`, `layout`, `backend`; then `starting` with `environment`, `secret`, `launch`, `process` and
-`record` (docs/adr/0004), `capacity`, `ports`, `stopping`; `status`, `observing`, `watch`; `inventory`.
+`record`, `capacity`, `ports`, `stopping`; `status`, `observing`, `watch`; `inventory`.
+
+Design: docs/design/regions.md#local-engines
 """
 
 from provisioning.backends.local.backend import LocalBackend

@@ -91,10 +91,12 @@ def _kill(process: ProcessId) -> None:
 
 
 def remove_cluster(cluster: ClusterFolder, region: RegionFolder) -> None:
-    """Delete the files of a cluster whose processes have exited, except the fence and the lock (docs/adr/0004).
+    """Delete the files of a cluster whose processes have exited, except the fence and the lock.
 
     The folder is moved to the trash first, so it disappears atomically. After an interruption the cluster is still
     observed to exist, so the next call finishes the deletion.
+
+    Design: docs/design/regions.md#local-engines
     """
     if cluster.path.exists() or cluster.path.is_symlink():
         cluster.path.rename(region.trash / f"{cluster.cluster_id}.{time.monotonic_ns()}")

@@ -1,6 +1,8 @@
-"""Give clusters more disk or memory before they run short, up to their ceilings (docs/adr/0060).
+"""Give clusters more disk or memory before they run short, up to their ceilings.
 
 A growth is an ordinary request, so the policy, the plan and billing judge it like a person's.
+
+Design: docs/design/operations.md#growing-a-disk
 """
 
 from __future__ import annotations

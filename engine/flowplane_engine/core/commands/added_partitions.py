@@ -1,4 +1,7 @@
-"""Adds a partition to a running cluster. The first partition decides, and tells the others (ADR 28)."""
+"""Adds a partition to a running cluster. The first partition decides, and tells the others.
+
+Design: docs/design/log.md#adding-partitions
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
-"""Keeps the names and files of Camunda 7's deployments, and the cluster's one tenant id (ADR 68).
+"""Keeps the names and files of Camunda 7's deployments, and the cluster's one tenant id.
 
 An unchanged file keeps its version, so several deployments can hold one version. It is deleted with the last of them.
+
+Design: docs/design/camunda7.md#deployments-tenants-and-files
 """
 
 from __future__ import annotations

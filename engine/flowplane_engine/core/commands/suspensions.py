@@ -1,7 +1,9 @@
-"""Suspends and resumes instance trees (ADR 64).
+"""Suspends and resumes instance trees.
 
 A suspended tree takes its holds out of `State.holds`, so that it costs the partition nothing however long it waits.
 When it is resumed, it gives them back, and catches up as it would after an outage (`core.waits.turns`).
+
+Design: docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""The time at which an instance's present steps would have run without any delay (ADR 54).
+"""The time at which an instance's present steps would have run without any delay.
 
 The subscriptions and timers that these steps open count from that time, so a late instance catches up on the same path.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""An attachment is a file that a client has uploaded: what REST v2 calls a document (ADR 35)."""
+"""An attachment is a file that a client has uploaded: what REST v2 calls a document.
+
+Design: docs/design/node.md#documents
+"""
 
 from __future__ import annotations
 

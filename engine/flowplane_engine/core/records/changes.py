@@ -1,4 +1,7 @@
-"""The entries of the change log (ADR 63). They are stored within events, whose rules apply."""
+"""The entries of the change log. They are stored within events, whose rules apply.
+
+Design: docs/design/view-features.md#the-change-log
+"""
 
 from __future__ import annotations
 

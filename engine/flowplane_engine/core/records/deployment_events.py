@@ -1,4 +1,7 @@
-"""The deployments that Camunda 7's clients have made (ADR 68). Only the first partition has them, in data format 7."""
+"""The deployments that Camunda 7's clients have made. Only the first partition has them, in data format 7.
+
+Design: docs/design/camunda7.md#deployments-tenants-and-files
+"""
 
 from __future__ import annotations
 

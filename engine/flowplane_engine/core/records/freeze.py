@@ -1,4 +1,7 @@
-"""The freeze that stops a cluster for a move (ADR 30)."""
+"""The freeze that stops a cluster for a move.
+
+Design: docs/design/backups.md#freezing-the-source
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The events of an import from Camunda 7 (ADR 67). They need data format 7."""
+"""The events of an import from Camunda 7. They need data format 7.
+
+Design: docs/design/camunda7.md#importing-running-instances
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What the log keeps of an import from Camunda 7 (ADR 67). The rules of `core.records.events` apply."""
+"""What the log keeps of an import from Camunda 7. The rules of `core.records.events` apply.
+
+Design: docs/design/camunda7.md#importing-running-instances
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The events that keep the inputs of a tree in order (ADR 54). They need data format 7, and `WriteHeld` format 8."""
+"""The events that keep the inputs of a tree in order. They need data format 7, and `WriteHeld` format 8.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
+"""
 
 from __future__ import annotations
 

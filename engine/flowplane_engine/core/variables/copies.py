@@ -1,6 +1,8 @@
-"""Keeps values that an instance has already out of the log (ADR 57).
+"""Keeps values that an instance has already out of the log.
 
 A called process gets its caller's variables, and many workers send back all that they were given.
+
+Design: docs/design/node.md#copied-values
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Spares the expired messages of backlogs that stand still, and reports those that do not fit (ADR 54).
+"""Spares the expired messages of backlogs that stand still, and reports those that do not fit.
 
 An expired message is never paged out, and a stop may last for weeks, so the room for such messages is limited.
+
+Design: docs/design/order-of-events.md#waiting-for-other-partitions
 """
 
 from __future__ import annotations

@@ -1,7 +1,9 @@
-"""Finds the waits that an earlier input ends, although that input has not had its turn yet (ADRs 54 and 64).
+"""Finds the waits that an earlier input ends, although that input has not had its turn yet.
 
 A result for such a wait is too late. A tree that stands still leaves a message for such a wait in the buffer, where a
 running instance can take it (`core.waits.left_messages`).
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree and docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

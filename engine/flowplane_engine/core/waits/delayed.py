@@ -1,4 +1,7 @@
-"""Finds the messages and signals that a delayed subscription would have got in time (ADRs 44 and 54)."""
+"""Finds the messages and signals that a delayed subscription would have got in time.
+
+Design: docs/design/cells.md#exchanging-requests and docs/design/order-of-events.md#waiting-for-other-partitions
+"""
 
 from __future__ import annotations
 

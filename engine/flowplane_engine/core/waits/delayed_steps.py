@@ -1,4 +1,7 @@
-"""Keeps postponed steps, results and writes in the log with their times, so any leader continues them (ADR 54)."""
+"""Keeps postponed steps, results and writes in the log with their times, so any leader continues them.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
-"""Plays the inputs of a suspended tree on a copy, to learn what they will do to it (ADR 64).
+"""Plays the inputs of a suspended tree on a copy, to learn what they will do to it.
 
 The real core runs the copy, so no list says in which ways one branch can end another. The copy shares the definitions
 and nothing else. It has no workers, and lacks the events that are buffered for waits which it has not reached yet.
+
+Design: docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

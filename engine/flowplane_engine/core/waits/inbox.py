@@ -1,7 +1,9 @@
-"""A tree's inbox: the inputs that have yet to move it, in the order of their times (ADR 54).
+"""A tree's inbox: the inputs that have yet to move it, in the order of their times.
 
 An inbox stores nothing of its own. It is derived from the tree's waits and their holds, so any leader finds the same
 order. This module alone gives an input its time, and so alone knows what pauses, stops and late jobs do to that time.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Keeps the messages and signals of a suspended or stopped tree, up to a limit (ADR 64).
+"""Keeps the messages and signals of a suspended or stopped tree, up to a limit.
 
 A subscription that takes only one event always has room for it. The limit is for those that take every event.
+
+Design: docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

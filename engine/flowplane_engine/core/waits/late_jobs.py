@@ -1,7 +1,9 @@
-"""Gives a job the time that was left of a deadline, if that has passed before any worker could get the job (ADR 54).
+"""Gives a job the time that was left of a deadline, if that has passed before any worker could get the job.
 
 The timer keeps its turn and is held, so whatever has missed it stays behind it. Only the late work lags: its results,
 timers and replies take the turns that they would have had if the job had been created in time (`core.waits.inbox`).
+
+Design: docs/design/order-of-events.md#late-jobs-and-pauses
 """
 
 from __future__ import annotations

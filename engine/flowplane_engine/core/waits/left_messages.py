@@ -1,7 +1,9 @@
-"""Keeps a tree that stands still from consuming a message that it will not use (ADR 64).
+"""Keeps a tree that stands still from consuming a message that it will not use.
 
 Such a message stays in its partition's buffer, so a running instance gets it, also one that begins to wait later.
 The tree subscribes again when it continues, and gets the message if nobody has taken it.
+
+Design: docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
-"""Knows which messages may still come back for another instance of their process (ADR 54).
+"""Knows which messages may still come back for another instance of their process.
 
 A message goes to one instance, whose deadline may turn out to have passed. Until that is decided, the timers of the
 other instances that wait for the same message must not fire. A topic here is the digest of a message's name, its
 correlation key and a process. The message's partition asks in rounds, so a delivery needs no confirmation of its own.
+
+Design: docs/design/order-of-events.md#waiting-for-other-partitions
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Gives pauses a place in the order of events (ADR 54).
+"""Gives pauses a place in the order of events.
 
 A timer that falls due within a pause takes its turn at the pause's end. What was due before the pause is still done.
+
+Design: docs/design/order-of-events.md#late-jobs-and-pauses
 """
 
 from __future__ import annotations

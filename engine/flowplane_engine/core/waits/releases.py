@@ -1,4 +1,7 @@
-"""Lets a person end a tree's wait for a partition that does not answer (ADR 54)."""
+"""Lets a person end a tree's wait for a partition that does not answer.
+
+Design: docs/design/order-of-events.md#waiting-for-other-partitions
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,12 @@
-"""Keeps expired messages and past signals for as long as a late instance may still begin to wait for them (ADR 54).
+"""Keeps expired messages and past signals for as long as a late instance may still begin to wait for them.
 
 A partition that keeps some asks all others in rounds for the oldest time that they still work on. Each answer covers
 the whole span since the previous one, so work that moves between two partitions during a round is not overlooked.
 
-A suspended instance may be late for months. What only such instances could need is spared up to a limit (ADR 64).
+A suspended instance may be late for months. What only such instances could need is spared up to a limit.
+
+Design: docs/design/order-of-events.md#waiting-for-other-partitions and
+docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

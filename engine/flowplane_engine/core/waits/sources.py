@@ -1,8 +1,10 @@
-"""Finds out whether another partition or instance may still have something earlier for a tree (ADR 54).
+"""Finds out whether another partition or instance may still have something earlier for a tree.
 
 A timer waits for every source of its tree's subscriptions, however long that takes. So does a message for the partition
 of its own correlation key, and any input for a backlog that has begun. Otherwise an input that is late gives the
 sources five seconds, and one that is punctual does not ask them: one cell's outage must not stop the others.
+
+Design: docs/design/order-of-events.md#waiting-for-other-partitions
 """
 
 from __future__ import annotations

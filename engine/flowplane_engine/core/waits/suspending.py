@@ -1,4 +1,7 @@
-"""Begins a suspension: on a command, or because a late tree may have missed an event (ADR 64)."""
+"""Begins a suspension: on a command, or because a late tree may have missed an event.
+
+Design: docs/design/order-of-events.md#suspended-instances
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
-"""Remembers in a fixed size which correlation keys suspended trees use, and what was dropped meanwhile (ADR 64).
+"""Remembers in a fixed size which correlation keys suspended trees use, and what was dropped meanwhile.
 
 A mark is the latest time in a slot, which a hash chooses. Texts share slots, so an answer may be a false yes, but never
 a false no. Marks go once no tree is behind their times.
+
+Design: docs/design/order-of-events.md#suspended-instances
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
-"""Lets the inputs of a tree move it in the order of their times (ADR 54).
+"""Lets the inputs of a tree move it in the order of their times.
 
 Timers, messages, signals, commands and postponed steps all enter by `Turns.submit`. An input runs at once unless the
 tree's inbox has an earlier one, or the tree has a reason to wait. Otherwise the log holds it until `advance` finds that
 its turn has come. A step of a tree that has had no input admitted is an input too, so no command can slip past.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
 """
 
 from __future__ import annotations

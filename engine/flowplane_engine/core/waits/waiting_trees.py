@@ -1,4 +1,7 @@
-"""Remembers what each tree waits for, so that only a change of that advances it again (ADR 54)."""
+"""Remembers what each tree waits for, so that only a change of that advances it again.
+
+Design: docs/design/order-of-events.md#one-inbox-for-each-tree
+"""
 
 from __future__ import annotations
 

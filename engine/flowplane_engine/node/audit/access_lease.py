@@ -1,7 +1,9 @@
-"""Lets a node accept tokens only while it has recently fetched the revocations of its cell's majority (ADR 38).
+"""Lets a node accept tokens only while it has recently fetched the revocations of its cell's majority.
 
 Heartbeats cannot prove that: a process that was paused reads old ones. A node asks only when clients come, so an idle
 cluster pays nothing.
+
+Design: docs/design/access.md#revocations
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The management routes that bring revocations to a node, and collect its journal of changes (ADR 38)."""
+"""The management routes that bring revocations to a node, and collect its journal of changes.
+
+Design: docs/design/access.md#revocations
+"""
 
 from __future__ import annotations
 

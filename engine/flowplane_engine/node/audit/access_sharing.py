@@ -1,4 +1,7 @@
-"""Tells the other nodes of revocations and kept tokens, and gives the next one a copy of the journal (ADR 38)."""
+"""Tells the other nodes of revocations and kept tokens, and gives the next one a copy of the journal.
+
+Design: docs/design/access.md#revocations
+"""
 
 from __future__ import annotations
 

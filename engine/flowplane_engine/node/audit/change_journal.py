@@ -1,7 +1,9 @@
-"""Keeps the changes that Flowplane's credentials make through this node, until the audit trail has them (ADR 38).
+"""Keeps the changes that Flowplane's credentials make through this node, until the audit trail has them.
 
 An entry has no workflow state. It is on disk before its change begins, so a crash leaves it as unconfirmed.
 Engines must work without Flowplane, so a full journal refuses nothing: one entry then covers a client's repeats.
+
+Design: docs/design/access.md#auditing-clients
 """
 
 from __future__ import annotations

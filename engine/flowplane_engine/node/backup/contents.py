@@ -137,7 +137,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         until: a restore leaves out the records after this time.
         message_partitions: 0 unless partitions were added. A partition that is younger than the chain has no snapshot.
         keeps_connector_jobs: the cluster's connectors are off by default.
-        cells: with several cells, the part of each one. `archive` then has only the request index (ADR 47).
+        cells: with several cells, the part of each one. `archive` then has only the request index.
         first_partition: in such a part, the cell's lowest partition.
     """
 

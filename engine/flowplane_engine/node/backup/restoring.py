@@ -184,7 +184,9 @@ async def restore(
 ) -> None:
     """Restore the requested backup, keeping the current data as a previous version. The node must not be running.
 
-    With `on_prefetched` it is a move, which continues the backup of a frozen cluster (ADR 30).
+    With `on_prefetched` it is a move, which continues the backup of a frozen cluster.
+
+    Design: docs/design/backups.md#freezing-the-source
 
     Raises:
         CannotRun, OSError: the current data is unchanged.

@@ -1,1 +1,4 @@
-"""The links between the nodes of different cells, and what these nodes report to each other (ADR 44)."""
+"""The links between the nodes of different cells, and what these nodes report to each other.
+
+Design: docs/design/cells.md#exchanging-requests
+"""

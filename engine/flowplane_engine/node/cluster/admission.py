@@ -1,7 +1,9 @@
-"""Keeps a log server without files from starting until it can do no harm (ADR 41).
+"""Keeps a log server without files from starting until it can do no harm.
 
 Nodes usually talk through the log servers. A node that waits here answers on its log server's port instead, so that
 nodes find each other even while no log server runs.
+
+Design: docs/design/log.md#lost-disks
 """
 
 from __future__ import annotations

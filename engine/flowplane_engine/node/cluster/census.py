@@ -1,7 +1,9 @@
 """Which nodes still have their data, and what follows from that for a node whose log server has no files.
 
 Raft relies on each server to remember what it has acknowledged. Empty servers that voted could elect a leader that
-lacks acknowledged records, and no node would notice (ADR 41).
+lacks acknowledged records, and no node would notice.
+
+Design: docs/design/log.md#lost-disks
 """
 
 from __future__ import annotations

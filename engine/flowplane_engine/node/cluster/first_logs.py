@@ -1,4 +1,7 @@
-"""Creates a cluster's logs where those of the single node have ended (ADR 29), or after a lost majority (ADR 41)."""
+"""Creates a cluster's logs where those of the single node have ended, or after a lost majority.
+
+Design: docs/design/log.md#from-one-node-to-several and docs/design/log.md#lost-disks
+"""
 
 from __future__ import annotations
 

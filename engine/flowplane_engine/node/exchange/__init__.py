@@ -1,1 +1,4 @@
-"""What this node's partitions exchange with those of other cells: requests, jobs and reports (ADR 44)."""
+"""What this node's partitions exchange with those of other cells: requests, jobs and reports.
+
+Design: docs/design/cells.md#exchanging-requests
+"""

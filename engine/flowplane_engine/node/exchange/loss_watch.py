@@ -1,7 +1,9 @@
-"""Stops a cell whose logs lack records that another cell has heard of, as after a start from an older copy (ADR 41).
+"""Stops a cell whose logs lack records that another cell has heard of, as after a start from an older copy.
 
 Each leader tells two other cells, its witnesses, how far its log goes. The others learn that from its regular reports.
 All of them remember it, and repeat it in their own reports.
+
+Design: docs/design/log.md#lost-disks
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Stops a node whose cluster runs elsewhere now (ADR 30). A lookup that gets no answer never stops a node."""
+"""Stops a node whose cluster runs elsewhere now. A lookup that gets no answer never stops a node.
+
+Design: docs/design/backups.md#stopping-a-replaced-engine
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Takes the requests to freeze a cluster for a move, and finds out when all its work has stopped (ADR 30)."""
+"""Takes the requests to freeze a cluster for a move, and finds out when all its work has stopped.
+
+Design: docs/design/backups.md#freezing-the-source
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Tells whether workers should wait for the view, and which must not (ADR 58)."""
+"""Tells whether workers should wait for the view, and which must not.
+
+Design: docs/design/view.md#scans-and-pacing
+"""
 
 from __future__ import annotations
 

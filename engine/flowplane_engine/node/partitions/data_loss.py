@@ -1,4 +1,7 @@
-"""A cell's loss of acknowledged data, and a person's decision to continue without that data (ADR 41)."""
+"""A cell's loss of acknowledged data, and a person's decision to continue without that data.
+
+Design: docs/design/log.md#lost-disks
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
-"""Tracks whether the cluster is frozen for a move (ADR 30).
+"""Tracks whether the cluster is frozen for a move.
 
 The node learns of the newest freeze from a request, a heartbeat, another cell, a log or its own file.
+
+Design: docs/design/backups.md#freezing-the-source
 """
 
 from __future__ import annotations

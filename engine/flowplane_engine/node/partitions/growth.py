@@ -1,4 +1,7 @@
-"""Adds partitions one at a time, until the log records as many as the nodes run (ADR 28)."""
+"""Adds partitions one at a time, until the log records as many as the nodes run.
+
+Design: docs/design/log.md#adding-partitions
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The routes that `flowctl import` calls (ADR 67). Each can be repeated. No node ever contacts the source."""
+"""The routes that `flowctl import` calls. Each can be repeated. No node ever contacts the source.
+
+Design: docs/design/camunda7.md#importing-running-instances
+"""
 
 from __future__ import annotations
 

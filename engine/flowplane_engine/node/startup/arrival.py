@@ -1,4 +1,7 @@
-"""Answers the management interface while the target of a move waits for its data (ADR 30)."""
+"""Answers the management interface while the target of a move waits for its data.
+
+Design: docs/design/backups.md#freezing-the-source
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Prepares a surviving node's data for new logs, before that node starts (ADR 41)."""
+"""Prepares a surviving node's data for new logs, before that node starts.
+
+Design: docs/design/log.md#lost-disks
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Converts a single node's data into the data of a cluster's node 0, before that node starts (ADR 29)."""
+"""Converts a single node's data into the data of a cluster's node 0, before that node starts.
+
+Design: docs/design/log.md#from-one-node-to-several
+"""
 
 from __future__ import annotations
 

@@ -33,7 +33,10 @@ SWITCHED_OFF: Final = ModelWarning(
 
 
 class ConnectorDefault:
-    """Whether the connectors run until a person chooses (ADR 34)."""
+    """Whether the connectors run until a person chooses.
+
+    Design: docs/design/view-features.md#connectors
+    """
 
     def __init__(self, node: Node, settings: Settings) -> None:
         self._node = node

@@ -1,7 +1,9 @@
 """A log with a replica on each of a cluster's log servers. One node writes it, and all nodes read it as it grows.
 
-JetStream has known defects that can lose acknowledged records (ADR 18), and another node might then append different
+JetStream has known defects that can lose acknowledged records, and another node might then append different
 ones at their positions. So each message ends with the checksum of the record before it, and a node notices both.
+
+Design: docs/design/log.md#replicas
 """
 
 from __future__ import annotations

@@ -1,7 +1,9 @@
-"""Deletes the documents of File variables after their instances (ADR 68).
+"""Deletes the documents of File variables after their instances.
 
 The first cell has all documents, and any cell's instances may refer to them. While a cell's history is missing or
 behind, nothing is deleted.
+
+Design: docs/design/camunda7.md#deployments-tenants-and-files
 """
 
 from __future__ import annotations

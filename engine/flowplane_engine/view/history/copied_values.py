@@ -1,4 +1,7 @@
-"""Finds the values that the log only names, because another variable has them already (ADR 57)."""
+"""Finds the values that the log only names, because another variable has them already.
+
+Design: docs/design/node.md#copied-values
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Applies the events of an import from Camunda 7 (ADR 67)."""
+"""Applies the events of an import from Camunda 7.
+
+Design: docs/design/camunda7.md#importing-running-instances
+"""
 
 from __future__ import annotations
 

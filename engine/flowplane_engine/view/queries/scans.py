@@ -1,4 +1,7 @@
-"""Limits the time of a query, and moves a long one out of the view's thread (docs/adr/0058-scans-and-pace.md)."""
+"""Limits the time of a query, and moves a long one out of the view's thread.
+
+Design: docs/design/view.md#scans-and-pacing
+"""
 
 from __future__ import annotations
 

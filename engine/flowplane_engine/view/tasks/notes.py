@@ -1,4 +1,7 @@
-"""Stores the comments and drafts of tasks, in a replicated table (docs/adr/0062-notes-on-tasks.md)."""
+"""Stores the comments and drafts of tasks, in a replicated table.
+
+Design: docs/design/view-features.md#comments-and-drafts
+"""
 
 from __future__ import annotations
 

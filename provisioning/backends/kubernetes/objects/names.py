@@ -1,4 +1,7 @@
-"""The names, labels and annotations of Flowplane's objects in a region (docs/adr/0014)."""
+"""The names, labels and annotations of Flowplane's objects in a region.
+
+Design: docs/design/regions.md#engines-on-kubernetes
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""What follows when an organization does not pay, or leaves a free cluster unused. See ADR 59."""
+"""What follows when an organization does not pay, or leaves a free cluster unused.
+
+Design: docs/design/control-plane.md#service-rules
+"""

@@ -1,6 +1,8 @@
-"""Gives a scan's thread its own connections in the place of the view's (docs/adr/0058-scans-and-pace.md).
+"""Gives a scan's thread its own connections in the place of the view's.
 
 Each connection has the schema `notes` in memory, for tables that are derived from its file. A scan gets a copy of it.
+
+Design: docs/design/view.md#scans-and-pacing
 """
 
 from __future__ import annotations

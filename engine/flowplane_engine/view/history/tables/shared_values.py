@@ -1,9 +1,11 @@
-"""Stores the copies of a long value once (ADR 57).
+"""Stores the copies of a long value once.
 
 In `variables`, `shared_variables` and `large_values`, the `value` of such a copy is a reference: the start of the text,
 which the index of values needs, a mark that JSON cannot contain, and the ids of the text's parts in `value_parts`.
 So a query that needs more than the start must read the column through `select_value`.
 Triggers delete a part with its last reference.
+
+Design: docs/design/node.md#copied-values
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Stores the variables that several calls of a tree inherit once (ADR 57), and reads them as if each had its rows.
+"""Stores the variables that several calls of a tree inherit once, and reads them as if each had its rows.
 
 `shared_variables` has lists that never change, and `inheritances` says which list a called instance has begun with.
 A row of `variables` hides the list's variable of its name. So that table alone lacks variables of called instances,
@@ -6,6 +6,8 @@ and a query must read one of the sources that are declared here. Each has the ta
 
 The rowid orders a scope's variables, and names one in an export's journal. An inheritance therefore reserves a rowid
 for each variable of the call. The last variable always has its own row, so SQLite gives none of them out again.
+
+Design: docs/design/node.md#copied-values
 """
 
 from __future__ import annotations
