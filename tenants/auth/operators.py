@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import cast
 
@@ -21,24 +21,41 @@ from tenants.roles import OperatorRole
 from tenants.scoping import as_system
 from tenants.services.operator.operator_tokens import use_token
 
-# How the names of the site's URLs begin, and the roles that may change something there. The longest beginning wins.
-# Without a role, it takes a superuser. Every operator may read.
-_WRITERS: dict[str, tuple[OperatorRole, ...]] = {
-    "": (),
-    "logout": (OperatorRole.VIEWER,),
-    "password_change": (OperatorRole.VIEWER,),
-    "action_": (OperatorRole.SUPPORT, OperatorRole.FLEET, OperatorRole.BILLING),  # each action narrows this
-    "billing_": (OperatorRole.BILLING,),
-    "billing_limitexception_": (OperatorRole.SUPPORT, OperatorRole.BILLING),
-    "provisioning_": (OperatorRole.FLEET,),
-    "provisioning_announcement_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
-    "provisioning_cluster_logs": (OperatorRole.SUPPORT, OperatorRole.FLEET),
-    "provisioning_cluster_reconcile": (OperatorRole.SUPPORT, OperatorRole.FLEET),
-    "provisioning_operation_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
-    "tenants_": (OperatorRole.SUPPORT,),
-    "tenants_domain_": (),
-    "tenants_operatortoken_": (OperatorRole.VIEWER,),
-    "tenants_organization_hand_over": (),
+
+@dataclass(frozen=True, slots=True)
+class SiteArea:
+    """Some pages of the operator site. Every operator may read them.
+
+    Attributes:
+        subject: what an operator changes there. It is the area's line in docs/reference/roles.md.
+        writers: any one of these roles may change something there. Without a role, it takes a superuser.
+    """
+
+    subject: str
+    writers: tuple[OperatorRole, ...]
+
+
+# The keys say how the names of the areas' URLs begin. The longest beginning wins.
+SITE_AREAS = {
+    "logout": SiteArea("signing out", (OperatorRole.VIEWER,)),
+    "password_change": SiteArea("the operator's own password", (OperatorRole.VIEWER,)),
+    "tenants_operatortoken_": SiteArea("tokens for the operator API", (OperatorRole.VIEWER,)),
+    "tenants_": SiteArea("users, organizations, and support access to a cluster's history", (OperatorRole.SUPPORT,)),
+    "provisioning_": SiteArea("regions, orphans, fleet upgrades and the catalogue", (OperatorRole.FLEET,)),
+    "provisioning_announcement_": SiteArea("service notices", (OperatorRole.SUPPORT, OperatorRole.FLEET)),
+    "provisioning_cluster_logs": SiteArea("requesting a cluster's logs", (OperatorRole.SUPPORT, OperatorRole.FLEET)),
+    "provisioning_cluster_reconcile": SiteArea("reconciling a cluster now", (OperatorRole.SUPPORT, OperatorRole.FLEET)),
+    "provisioning_operation_": SiteArea("operations", (OperatorRole.SUPPORT, OperatorRole.FLEET)),
+    "billing_": SiteArea("plans, prices, invoices and payments", (OperatorRole.BILLING,)),
+    "billing_limitexception_": SiteArea(
+        "exceptions from a plan's limits", (OperatorRole.SUPPORT, OperatorRole.BILLING)
+    ),
+    "action_": SiteArea(
+        "actions, of which each narrows these roles", (OperatorRole.SUPPORT, OperatorRole.FLEET, OperatorRole.BILLING)
+    ),
+    "tenants_domain_": SiteArea("organizations' domains", ()),
+    "tenants_organization_hand_over": SiteArea("the ownership of an organization", ()),
+    "": SiteArea("anything else", ()),
 }
 
 
@@ -77,7 +94,7 @@ def require_writer(request: HttpRequest) -> None:
 
 
 def _writers_of(url_name: str) -> tuple[OperatorRole, ...]:
-    return _WRITERS[max(filter(url_name.startswith, _WRITERS), key=len)]
+    return SITE_AREAS[max(filter(url_name.startswith, SITE_AREAS), key=len)].writers
 
 
 class OperatorTokenAuthentication(BaseAuthentication):

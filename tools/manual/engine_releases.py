@@ -29,6 +29,12 @@ def describe_releases() -> Iterator[str]:
             for it in reversed(RELEASES)
         ),
     )
+    yield "## Data formats"
+    yield "[Another page](releases.md#data-formats) says when a node writes each format."
+    first_versions = {release.data_format: release.version for release in reversed(RELEASES)}
+    yield table(
+        ("data format", "first release"), ((str(number), version) for number, version in sorted(first_versions.items()))
+    )
     yield "## Features"
     yield "A release has the features of all earlier releases."
     for release in reversed(RELEASES):

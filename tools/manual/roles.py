@@ -1,9 +1,12 @@
-"""The roles of an organization's members and their scopes, from their declarations."""
+"""The roles of an organization's members with their scopes, and the roles of operators, from their declarations."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from operator import attrgetter
 
+from provisioning.services.operator.actions import ACTIONS
+from tenants.auth.operators import SITE_AREAS
 from tenants.limits import KEPT_WHILE_LIMITED
 from tenants.roles import (
     ADMIN_SCOPES,
@@ -13,6 +16,7 @@ from tenants.roles import (
     PERMISSIONS,
     SCOPE_DESCRIPTIONS,
     SUPPORT_ACCESS,
+    OperatorRole,
     Permission,
 )
 from tools.manual.markup import code, plain, table
@@ -25,7 +29,7 @@ def describe_roles() -> Iterator[str]:
         "A member's role is a fixed set of scopes, and an API credential has the scopes that you choose. "
         "[Roles and permissions](../run/roles.md) explains both. The credentials of clusters have "
         "[other scopes](../build/clients.md#scopes), and operators have "
-        "[other roles](../admin/operator-actions.md#roles)."
+        "[other roles](#the-roles-of-operators)."
     )
     yield "## Scopes"
     roles = list(reversed(PERMISSIONS))
@@ -56,6 +60,29 @@ def describe_roles() -> Iterator[str]:
         f"An operator with [support access](../run/roles.md#access-to-the-history) has {_list(SUPPORT_ACCESS)}, and "
         f"{code(Permission.VARIABLES_READ)} if the grant includes variables."
     )
+    yield from _describe_operator_roles()
+
+
+def _describe_operator_roles() -> Iterator[str]:
+    yield "## The roles of operators"
+    yield (
+        "Every operator is a viewer, and can read the whole operator site. "
+        "[A superuser assigns](../admin/operator-actions.md#roles) the other roles."
+    )
+    yield table(
+        ("on the operator site", "who may change it"),
+        ((area.subject, _name_any(area.writers)) for area in SITE_AREAS.values()),
+    )
+    yield "[An action](../admin/operator-actions.md#actions) needs the same role on the site and in the operator API."
+    by_target = sorted(ACTIONS, key=attrgetter("target"))
+    yield table(
+        ("target", "action", "who may run it"),
+        ((action.target, plain(action.title), _name_any(action.roles)) for action in by_target),
+    )
+
+
+def _name_any(roles: Collection[OperatorRole]) -> str:
+    return " or ".join(roles) or "only a superuser"
 
 
 def _list(permissions: Collection[Permission]) -> str:

@@ -48,7 +48,7 @@ FIRST_COMMITS = {
     7: "f3bf351",
     8: "2eaf6a7",
 }
-# The release that first wrote each data format. docs/reference/releases.md has the same list.
+# The release that first wrote each data format. docs/reference/engine-releases.md has the same list.
 FIRST_RELEASES = {1: "1.0.0", 2: "1.1.0", 3: "1.2.0", 4: "1.3.0", 5: "1.7.0", 6: "1.8.0", 7: "1.9.0", 8: "1.10.0"}
 # Formats 5 to 7 got further events before their releases.
 RECORDED_COMMITS = FIRST_COMMITS | {5: "a47ba58", 6: "c940ba1", 7: "bd767ac"}

@@ -42,14 +42,16 @@ def unpack(version, folder):
     subprocess.run(["tar", "-x", "--no-same-owner", "-f", archive_of(version), "-C", folder], check=True)
 
 
-def test_every_format_has_a_recording_and_a_release_in_the_manual():
-    manual = (ROOT.parent / "docs/reference/releases.md").read_text()
-    table = manual.partition("| data format |")[2].partition("\n\n")[0]
+def read_table_of_formats(page):
+    return (ROOT.parent / "docs/reference" / page).read_text().partition("| data format |")[2].partition("\n\n")[0]
 
+
+def test_every_format_has_a_recording_and_a_release_in_the_manual():
     assert list(FIRST_COMMITS) == list(FIRST_RELEASES) == list(range(1, FORMAT + 1))
     for version, release in FIRST_RELEASES.items():
         assert archive_of(version).exists()
-        assert f"| {version} | {release} |" in table
+        assert f"| {version} | {release} |" in read_table_of_formats("engine-releases.md")
+        assert f"| {version} |" in read_table_of_formats("releases.md")
 
 
 def test_a_single_node_of_format_1_opens_and_stays_in_that_format(tmp_path):

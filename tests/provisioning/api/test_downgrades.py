@@ -1,10 +1,7 @@
 """A cluster goes back to an earlier release where the catalogue allows it. `e2e/test_releases.py` has real engines."""
 
-import re
-
 import pytest
 
-from embedded.setup import CHECKOUT
 from provisioning.domain.releases import RELEASES, data_format_of
 from provisioning.models import Release
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
@@ -152,9 +149,5 @@ def test_a_cluster_cannot_go_back_to_a_retired_release(create):
 
 
 def test_no_built_in_downgrade_crosses_a_data_format():
-    manual = (CHECKOUT / "docs/reference/releases.md").read_text()
-    table = manual.partition("| data format |")[2].partition("\n\n")[0]
-    first = {release.data_format: release.version for release in reversed(RELEASES)}
-    assert re.findall(r"\| (\d\.\d+\.\d+) \|", table) == [first[number] for number in sorted(first)]
     for release in RELEASES:
         assert {data_format_of(target) for target in release.downgrades_to} <= {data_format_of(release.version)}
