@@ -104,6 +104,8 @@ class MailTopic:
 
 # Higher layers add their kinds at startup. A function returns None if the mail is obsolete.
 TOPIC_FINDERS: dict[str, Callable[[OutgoingMail], MailTopic | None]] = {}
+# A function of a higher layer that learns of each attempt to send a mail of its kind, once the result is stored.
+ATTEMPT_LISTENERS: dict[str, Callable[[OutgoingMail], None]] = {}
 # Billing adds the function that finds an organization's account status.
 STATUS_FINDERS: list[Callable[[UUID], object]] = []
 
@@ -212,6 +214,8 @@ def _attempt(mail_id: UUID) -> DeliveryResult:
     )
     if result is DeliveryResult.SUSPECT and _requeue_if_outage():
         return DeliveryResult.SERVER_UNAVAILABLE
+    if listener := ATTEMPT_LISTENERS.get(row.kind):
+        listener(row)
     return result
 
 

@@ -15,6 +15,7 @@ from provisioning.services import buying
 from tenants import mail
 from tenants.models import MailKind
 from tests.console.pages import text_of
+from tests.periodic_jobs import run_jobs
 from tests.service import letters
 from tests.service.market import DAY, MailServer, operate, subjects_for
 
@@ -115,6 +116,28 @@ def test_a_notice_is_dropped_if_its_debt_is_paid_while_it_waits(market, ada, sta
     assert (status["state"], status["debt"], status["next_step"]["kind"]) == ("suspended", None, "reinstatement")
     market.tick()
     assert status_of(ada)["state"] == "good_standing"
+
+
+@pytest.mark.parametrize("has_crashed", [False, True])
+def test_the_mails_time_holds_although_the_clock_process_stops_after_it(
+    market, ada, status_of, monkeypatch, has_crashed
+):
+    market.run_until(ada, "announced")
+    market.skip(7 * DAY + DAY / 24)
+    run_jobs("cases")
+    assert SanctionCase.objects.get().stage == "warned"
+    if has_crashed:
+        # The sender has died between storing the mail's result and telling the case.
+        monkeypatch.setattr(mail, "ATTEMPT_LISTENERS", {})
+    notice = send_queued(market)[-1]
+
+    market.skip(5 * DAY)
+    if has_crashed:
+        run_jobs("cases")
+
+    status = status_of(ada)
+    assert datetime.fromisoformat(status["next_step"]["at"]) == notice.tried_at + 7 * DAY
+    assert status["message"] in notice.body
 
 
 def test_no_date_is_named_for_a_step_that_is_not_coming(market, ada, status_of):

@@ -229,8 +229,8 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
     elif case.noticed_at is None:
         if awaited := notices.follow_delivery(case, now):
             return awaited
-        case.noticed_at = now
-        case.due_at = now + min(case.wait, CHECK_INTERVAL)
+        # The next step finds out how much of the stage's time is left.
+        case.due_at = now
     elif now < case.noticed_at + case.wait:
         case.due_at = min(case.noticed_at + case.wait, now + CHECK_INTERVAL)
     else:

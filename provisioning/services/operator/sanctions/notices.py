@@ -50,26 +50,57 @@ def send_all_clear(case: SanctionCase) -> None:
 
 
 def follow_delivery(case: SanctionCase, now: datetime) -> str:
-    """Return "" if each recipient has got or finally refused the notice. Otherwise say why not, and try again."""
-    if settings.MAILBOX_DIR and urlsplit(settings.PUBLIC_URL).hostname not in ("localhost", "127.0.0.1"):
+    """Set `noticed_at` and return "" if the notice is delivered. Otherwise say why not, and try again."""
+    if _is_mail_unread():
         case.notice_key = _UNSENT
         return "Mail goes to a folder, which no customer reads."
-    latest = {it.address: it for it in OutgoingMail.objects.filter(subject_id=case.notice_key).order_by("created_at")}
+    latest = _list_latest_mails(case.notice_key)
     if not latest:
         send(case)
         return _UNDELIVERED if _list_recipients(case) else "The organization has no active owner or admin to notify."
-    undelivered = [row for row in latest.values() if not (row.sent_at or _is_refused_by_recipient(row))]
-    for row in undelivered:
-        if row.due_at is None and row.created_at + RESEND_AFTER <= now:
+    case.noticed_at = _find_delivery_time(latest)
+    if case.noticed_at:
+        return ""
+    for row in latest:
+        if not _find_final_answer(row) and row.due_at is None and row.created_at + RESEND_AFTER <= now:
             queue_mail(kind=MailKind(row.kind), address=row.address, subject_id=row.subject_id)
-    return _UNDELIVERED if undelivered else ""
+    return _UNDELIVERED
 
 
 def register_topics() -> None:
     """Tell the mail queue how to describe a case."""
-    mail.TOPIC_FINDERS[MailKind.DEBT_NOTICE] = _find_case
-    mail.TOPIC_FINDERS[MailKind.UNUSED_CLUSTER] = _find_case
+    for kind in (MailKind.DEBT_NOTICE, MailKind.UNUSED_CLUSTER):
+        mail.TOPIC_FINDERS[kind] = _find_case
+        mail.ATTEMPT_LISTENERS[kind] = _record_delivery
     mail.TOPIC_FINDERS[MailKind.DEBT_SETTLED] = _find_organization
+
+
+def _record_delivery(attempted: OutgoingMail) -> None:
+    """Start the stage's time at once. Until then, the console would count it from the present, unlike the mail."""
+    if _is_mail_unread():
+        return
+    if delivered_at := _find_delivery_time(_list_latest_mails(attempted.subject_id)):
+        SanctionCase.objects.filter(notice_key=attempted.subject_id, noticed_at=None).update(noticed_at=delivered_at)
+
+
+def _is_mail_unread() -> bool:
+    return bool(settings.MAILBOX_DIR) and urlsplit(settings.PUBLIC_URL).hostname not in ("localhost", "127.0.0.1")
+
+
+def _list_latest_mails(notice_key: str) -> list[OutgoingMail]:
+    """Return the newest mail of a notice to each of its recipients."""
+    mails = OutgoingMail.objects.filter(subject_id=notice_key).order_by("created_at")
+    return list({row.address: row for row in mails}.values())
+
+
+def _find_delivery_time(mails: list[OutgoingMail]) -> datetime | None:
+    """Return when the last recipient got or finally refused the notice, or None while one has done neither."""
+    times = [time for row in mails if (time := _find_final_answer(row))]
+    return max(times, default=None) if len(times) == len(mails) else None
+
+
+def _find_final_answer(row: OutgoingMail) -> datetime | None:
+    return row.sent_at or (row.refused_at if _is_refused_by_recipient(row) else None)
 
 
 def _is_refused_by_recipient(row: OutgoingMail) -> bool:
