@@ -199,7 +199,10 @@ def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 
 def _with_outdated_log_server(rows: ClusterQuerySet) -> QuerySet[Cluster]:
-    """A sleeper has no process to ask, and will start the program that its release has in its region by then."""
+    """A sleeper has no process to ask, and will start the program that its release has in its region by then.
+
+    If no cluster has reported that program, the sleeper is listed too, because nothing says that it is safe.
+    """
     program = ("cluster__region", "cluster__release")
     answered = ClusterReading.objects.filter(nodes__contains=[{"status": NodeStatus.SERVING}]).exclude(read_at=None)
     newest = answered.order_by(*program, "-read_at").distinct(*program)
@@ -208,10 +211,13 @@ def _with_outdated_log_server(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     )
     figures = Case(When(is_asleep=True, then=Subquery(of_release.values("nodes"))), default=F("reading__nodes"))
     running = rows.managed().filter(lifecycle=Lifecycle.RUNNING).annotate(node_figures=figures)
-    return running.filter(Q(node_figures__contains=[{"is_log_server_outdated": True}]))
+    is_unknown = Q(is_asleep=True) & ~Exists(of_release)
+    return running.filter(Q(node_figures__contains=[{"is_log_server_outdated": True}]) | is_unknown)
 
 
 def _explain_log_server(row: Any) -> str:
+    if row.node_figures is None:
+        return "Its log server is unknown, because it sleeps. Wake any cluster with its release and region to find out."
     node = next(node for node in row.node_figures if node.get("is_log_server_outdated"))
     if version := node.get("log_server_version"):
         return f"Its log server is nats-server {version}, which can lose acknowledged commands in a power cut."

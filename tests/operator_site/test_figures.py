@@ -186,6 +186,19 @@ def test_a_sleeper_is_judged_by_the_newest_reading_of_its_release(alice, region,
     assert set(listed) == ({awake, sleeper} if is_outdated else set())
 
 
+def test_a_sleeper_is_listed_as_unknown_until_a_cluster_of_its_release_is_read(site, alice, region):
+    awake, sleeper = (create_healthy(alice, cluster_request(name=name)) for name in ("awake", "sleeper"))
+    Cluster.objects.filter(pk=sleeper.pk).update(is_asleep=True)
+    ClusterReading.objects.all().delete()
+
+    assert list(OPERATOR_ALERTS["log_server"].select(Cluster.objects.all())) == [sleeper]
+    assert "Its log server is unknown" in page(site, "index")
+
+    report(region, awake, is_log_server_outdated=False)
+
+    assert not OPERATOR_ALERTS["log_server"].select(Cluster.objects.all())
+
+
 def test_a_local_region_shows_the_load_of_its_whole_machine(site, region, monkeypatch):
     Region.objects.update(backend="local")
     monkeypatch.setattr("os.getloadavg", lambda: (30.04, 9.0, 1.0))
