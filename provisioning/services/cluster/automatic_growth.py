@@ -141,10 +141,7 @@ def _is_over_budget(row: Cluster) -> bool:
 
 
 def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
-    recent = row.operations.filter(
-        kind=OperationKind.EXPAND_DISK, state=OperationState.SUCCEEDED, finished_at__gt=Now() - sizing.EXPANSION_WINDOW
-    )
-    disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib, recent.count())
+    disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib, _count_recent_enlargements(row))
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.CEILING
     # A smaller step is better than none.
@@ -153,6 +150,22 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
         return Obstacle.PLAN
     expand_disk(actor=_actor_for(row), cluster_id=row.pk, disk_gib=disk_gib)
     return None
+
+
+def _count_recent_enlargements(row: Cluster) -> int:
+    """Count the operations that have enlarged the volumes within `EXPANSION_WINDOW`, whatever their kind."""
+    since = database_now() - sizing.EXPANSION_WINDOW
+    sets_disk = Q(changes__has_any_keys=["disk_mib", "plan_type"])
+    operations = row.operations.filter(sets_disk, state=OperationState.SUCCEEDED).order_by("finished_at")
+    disk_of_size = dict(Size.objects.values_list("pk", "disk_mib"))
+    count = largest_mib = 0
+    for changes, finished_at in operations.values_list("changes", "finished_at"):
+        before_mib, after_mib = changes.get("disk_mib") or [disk_of_size.get(slug) for slug in changes["plan_type"]]
+        # A creation has no disk before it, and a volume never shrinks with its size.
+        if before_mib and after_mib and after_mib > max(before_mib, largest_mib) and finished_at > since:
+            count += 1
+        largest_mib = max(largest_mib, after_mib or 0)
+    return count
 
 
 def _request_memory(row: Cluster) -> Obstacle | None:

@@ -85,6 +85,23 @@ def test_an_import_reaches_the_largest_disk_with_the_four_daily_changes_that_ebs
     assert list_mails(world).count("cluster_grown") == 4
 
 
+@pytest.mark.parametrize(("expanded_gib", "factor"), [(None, 4), (16, 2)])
+def test_a_resize_counts_among_the_daily_changes_if_it_has_enlarged_the_volume(world, expanded_gib, factor):
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=2**20)
+    start(world, max_disk_gib=1024)
+    cluster = {"actor": world.actor, "cluster_id": world.cluster_id}
+    if expanded_gib:
+        world.finish(services.expand_disk(**cluster, disk_gib=expanded_gib))
+    world.row.operations.update(finished_at=F("finished_at") - timedelta(hours=24))
+    world.finish(services.resize_cluster(**cluster, size="small-plus"))
+    disk_mib = world.row.disk_mib
+
+    world.engine.needed_disk_mib = disk_mib * 3 // 4
+    watch(world, 2, 240)
+
+    assert world.row.disk_mib == factor * disk_mib
+
+
 def test_a_day_after_an_expansion_the_disk_only_doubles_again(world):
     start(world, max_disk_gib=64)
     world.engine.needed_disk_mib = 800
