@@ -9,7 +9,10 @@ from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
-from tenants.models import IdentityProvider, MemberGroup, Organization, ScimToken, ScimUser
+from django.db.models import Exists, OuterRef
+from django.db.models.fields.json import KT
+
+from tenants.models import AuditEvent, IdentityProvider, MemberGroup, Organization, ScimToken, ScimUser
 from tenants.services.federation.external_ids import lasting_id_in
 from tenants.services.federation.links import count_links_by_name
 
@@ -46,6 +49,13 @@ _NAMES_FROM_DIRECTORY: Final = (
     "In the directory’s attribute mappings, map externalId to an id that never changes. In Microsoft Entra ID, "
     "choose objectId instead of mailNickname. Members keep their access when you do."
 )
+_SHARED_ACCOUNTS: Final = (
+    "Your directory has deleted {addresses} and created such a user again, who got the earlier user’s account. "
+    "If that is another person, the earlier user’s password still opens the membership. In that case, delete the user "
+    "in the directory once more, and create them again, which gives them a new account. "
+    "Do this before you change the mapping of externalId."
+)
+_NAMED_ADDRESSES: Final = 20
 
 
 def warn_of_provider(provider: IdentityProvider) -> list[str]:
@@ -59,7 +69,7 @@ def warn_of_provider(provider: IdentityProvider) -> list[str]:
 
 
 def warn_of_tokens(tokens: Sequence[ScimToken]) -> dict[UUID, list[str]]:
-    """Return the warnings of one organization's SCIM tokens, by their ids. At most two queries."""
+    """Return the warnings of one organization's SCIM tokens, by their ids. At most three queries."""
     if not tokens:
         return {}
     organization_id = tokens[0].organization_id
@@ -90,7 +100,27 @@ def _warn_of_external_ids(organization_id: UUID) -> list[str]:
         return []
     sent = "a name as externalId" if named.get("externalId") else "a user name without an externalId"
     example = named.get("externalId") or named.get("userName", "")
-    return [_NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
+    return [*_warn_of_shared_accounts(organization_id), _NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
+
+
+def _warn_of_shared_accounts(organization_id: UUID) -> list[str]:
+    """Name the users whose account is older than the deletion of a user with their address.
+
+    Releases up to 0.5.0 gave a deleted user's account to whoever came with the same name. Nothing that is stored tells
+    a returning person from the name's next holder, so only the owner can decide.
+    """
+    deletions = AuditEvent.objects.for_organization(organization_id).filter(action="scim_user.deleted")
+    deletions = deletions.annotate(address=KT("changes__email__0")).filter(
+        address=OuterRef("address"), at__gt=OuterRef("user__date_joined"), at__lt=OuterRef("created_at")
+    )
+    users = ScimUser.objects.for_organization(organization_id).filter(Exists(deletions), is_active=True)
+    addresses = [user.address for user in users.order_by("address") if not lasting_id_in(user.attributes)]
+    if not addresses:
+        return []
+    named = ", ".join(addresses[:_NAMED_ADDRESSES])
+    if len(addresses) > _NAMED_ADDRESSES:
+        named += f" and {len(addresses) - _NAMED_ADDRESSES:,} more,"
+    return [_SHARED_ACCOUNTS.format(addresses=named)]
 
 
 def _has_limited_groups(organization_id: UUID) -> bool:
