@@ -6,11 +6,12 @@ import asyncio
 import logging
 import struct
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Final, Self
 
+from flowplane_engine.support.answers import Answers
 from flowplane_engine.support.redaction import describe_failure
-from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
     import socket
@@ -52,8 +53,7 @@ class Channel:
         self._reply = reply
         self._numbers = count(1)
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
-        self._replying = BackgroundTasks()
-        self._answers: dict[int, asyncio.Task[None]] = {}
+        self._answers = Answers()
         self.failure: Exception | None = None
         self.receiving = asyncio.create_task(self._receive())
 
@@ -98,12 +98,12 @@ class Channel:
 
     async def finish(self, seconds: float) -> None:
         """Wait for the replies that are being prepared."""
-        await self._replying.wait(seconds)
+        await self._answers.wait(seconds)
 
     def abandon(self) -> None:
         """Take no further request, and give up the replies that are being prepared."""
         self.receiving.cancel()
-        self._replying.cancel()
+        self._answers.cancel()
 
     def _send(self, number: int, content: bytes, *, is_reply: bool) -> None:
         if not self._writer.is_closing():
@@ -127,19 +127,17 @@ class Channel:
                     future.set_exception(ChannelClosed())
 
     def _take_request(self, number: int, content: bytes) -> None:
-        if not number & _WITHDRAWN:
-            self._answers[number] = self._replying.start(self._answer(number, content))
-        elif answer := self._answers.pop(number ^ _WITHDRAWN, None):
-            answer.cancel()
+        if number & _WITHDRAWN:
+            self._answers.withdraw(number ^ _WITHDRAWN)
+        else:
+            self._answers.start(number, partial(self._reply, content), partial(self._deliver, number))
 
-    async def _answer(self, number: int, content: bytes) -> None:
+    def _deliver(self, number: int, read: Callable[[], bytes]) -> None:
         try:
-            reply = await self._reply(content)
+            reply = read()
             if number != _UNNUMBERED:
                 self._send(number, reply, is_reply=True)
         except Exception as error:  # noqa: BLE001 - its message may hold workflow data
             logger.error("view_request_failed reason=%s", describe_failure(error))
             self.failure = error
             self.receiving.cancel()
-        finally:
-            self._answers.pop(number, None)

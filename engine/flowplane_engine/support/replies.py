@@ -95,5 +95,13 @@ def to_reply(pending: Awaitable[_Next]) -> Reply[_Next]:
     return Reply(pending)
 
 
+def begin_reply(handle: Callable[[], Awaitable[_Next]]) -> Reply[_Next]:
+    """Call a handler, and return its reply. That reply also raises an error that the handler has raised at once."""
+    try:
+        return to_reply(handle())
+    except Exception as error:  # noqa: BLE001 - the reply raises it
+        return Reply(None, error=error)
+
+
 def _convert(convert: Callable[[Any], _Next], read: Callable[[], Any]) -> _Next:
     return convert(read())

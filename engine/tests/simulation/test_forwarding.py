@@ -27,3 +27,23 @@ def test_a_call_that_is_passed_on_twice_may_be_repeated_if_its_last_node_falls_s
         simulation.simulate(scenario, cells=3)
 
     assert refusal.value.rpc_status is RpcStatus.UNAVAILABLE
+
+
+def test_a_call_from_another_cell_takes_no_task_on_the_node_that_runs_it(monkeypatch):
+    names = []
+
+    async def scenario(cluster):
+        await asyncio.sleep(5)
+        create_task = cluster.loop.create_task
+
+        def note_task(work, **options):
+            names.append(work.__qualname__)
+            return create_task(work, **options)
+
+        monkeypatch.setattr(cluster.loop, "create_task", note_task)
+        await cluster.cells[2].call("PublishMessage", MessagePublication("A", key_at(1), ttl_ms=600_000))
+
+    simulation.simulate(scenario)
+
+    assert names
+    assert [name for name in names if name.startswith(("Channel._", "OtherCells.", "Leaders."))] == []

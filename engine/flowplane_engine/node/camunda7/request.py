@@ -5,7 +5,6 @@ from __future__ import annotations
 import codecs
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar
 from urllib.parse import quote
 
@@ -19,6 +18,7 @@ from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
 from flowplane_engine.node.gateway.camunda7 import dispatch
 from flowplane_engine.node.gateway.camunda7.commands import Command
+from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
 from flowplane_engine.node.rest.members import decode_members, list_members
 from flowplane_engine.node.rest.request import drop_result, read_view_response
 from flowplane_engine.node.server.http import HttpResponse
@@ -46,8 +46,6 @@ Variables: TypeAlias = dict[str, TypedValue]
 _Message = TypeVar("_Message")
 _Result = TypeVar("_Result")
 _Body = TypeVar("_Body", bound="Body")
-
-_read_content: Final = attrgetter("content")
 
 # Clients send the options that their users have not set with these values.
 _UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
@@ -207,3 +205,9 @@ def _check_unknown(kind: type[Body], name: str, value: bytes) -> None:
     is_ignored = kind.unfollowed is not None and name not in kind.unfollowed
     if not is_ignored and b"".join(value.split()) not in _UNSET_VALUES:
         raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(list_members(kind))}.")
+
+
+def _read_content(found: Found) -> bytes:
+    if isinstance(found, FoundValue):
+        raise TypeError("This command gives a value, which `Cluster.find` reads.")
+    return found.content

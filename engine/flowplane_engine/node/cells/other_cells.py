@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -12,6 +13,7 @@ from flowplane_engine.node.cells.reports import NodeReport, PartitionReport
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.support.channel import Channel, ChannelClosed, read_first_message
 from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.replies import Reply, begin_reply
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -242,20 +244,27 @@ class OtherCells:
                 if other.cell == report.cell:
                     self._by_node[node_id].channel.tell(_encode((LOST_LINK_TOPIC, b"")))
 
-    async def _answer(self, link: _CellLink, message: bytes) -> bytes:
+    def _answer(self, link: _CellLink, message: bytes) -> Reply[bytes]:
         link.silent_ticks = 0
         topic, content = _decode_message(message)
-        try:
-            if topic == _REPORT_TOPIC:
-                self._hear(link, _decode_report(content))
-                return _ANSWERED
-            if topic not in self._handlers or link.node_id is None:
-                return _NOT_DONE
-            return _ANSWERED + await self._handlers[topic](content)
-        except NotLeader:
-            return _NOT_DONE
-        except Unavailable:
-            return _FAILED
-        except Exception as error:  # noqa: BLE001 - the link carries other requests too
-            logger.error("cell_request_failed topic=%s reason=%s", topic, describe_failure(error))
-            return _FAILED
+        return begin_reply(partial(self._handle, link, topic, content)).then(partial(_mark_outcome, topic))
+
+    def _handle(self, link: _CellLink, topic: str, content: bytes) -> Awaitable[bytes]:
+        if topic == _REPORT_TOPIC:
+            self._hear(link, _decode_report(content))
+            return Reply(None, b"")
+        if topic not in self._handlers or link.node_id is None:
+            raise NotLeader
+        return self._handlers[topic](content)
+
+
+def _mark_outcome(topic: str, read: Callable[[], bytes]) -> bytes:
+    try:
+        return _ANSWERED + read()
+    except NotLeader:
+        return _NOT_DONE
+    except Unavailable:
+        return _FAILED
+    except Exception as error:  # noqa: BLE001 - the link carries other requests too
+        logger.error("cell_request_failed topic=%s reason=%s", topic, describe_failure(error))
+        return _FAILED

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
@@ -12,8 +13,9 @@ import msgspec
 
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.support.answers import Answers
 from flowplane_engine.support.redaction import describe_failure
-from flowplane_engine.support.tasks import BackgroundTasks
+from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -44,8 +46,9 @@ class PeerCalls:
         self._token = token
         self._numbers = count(1)
         self._waiting: dict[asyncio.Timeout, str] = {}
-        self._answering: dict[tuple[str, int], asyncio.Task[None]] = {}
-        self._background = BackgroundTasks()
+        self._answers = Answers()
+        # The subjects and contents of messages that may get lost. One task sends them all.
+        self._outbox: asyncio.Queue[tuple[str, bytes]] = asyncio.Queue()
         self._handlers: Mapping[str, Callable[[bytes], Awaitable[bytes]]] = {}
 
     async def request(self, peer: str, topic: str, content: bytes, seconds: float) -> bytes:
@@ -67,7 +70,7 @@ class PeerCalls:
         except (RequestFailed, TimeoutError):
             raise Unavailable("The partition's leader did not respond. The call may have taken effect.") from None
         except asyncio.CancelledError:
-            self._background.start(self._connection.publish(_subject_of(peer), _encode(_Envelope(self._token, number))))
+            self._outbox.put_nowait((_subject_of(peer), _encode(_Envelope(self._token, number))))
             raise
         finally:
             self._waiting.pop(timeout, None)
@@ -85,30 +88,45 @@ class PeerCalls:
     async def serving(self, handlers: Mapping[str, Callable[[bytes], Awaitable[bytes]]]) -> AsyncIterator[None]:
         """Answer the requests on these topics."""
         self._handlers = handlers
-        async with self._connection.subscription(_subject_of(self._token), self._receive):
-            yield
+        sending = asyncio.create_task(self._send_outbox())
+        try:
+            async with self._connection.subscription(_subject_of(self._token), self._receive):
+                yield
+        finally:
+            await cancel_all([sending])
 
     async def finish(self, seconds: float) -> None:
         """Wait for the responses that are being prepared."""
-        await self._background.wait(seconds)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._answers.wait(seconds)
+                await self._outbox.join()
 
     def _receive(self, message: bytes, reply: str) -> None:
         request = _decode(message)
         call = request.caller, request.number
         if request.topic:
-            task = self._background.start(self._answer(request, reply))
-            self._answering[call] = task
-            task.add_done_callback(lambda _: self._answering.pop(call))
-        elif abandoned := self._answering.get(call):
-            abandoned.cancel()
-
-    async def _answer(self, request: _Envelope, reply: str) -> None:
-        try:
-            response = await self._handlers[request.topic](request.content)
-        except Exception as error:  # noqa: BLE001 - the caller's request times out, and this node goes on
-            logger.error("peer_request_failed topic=%s reason=%s", request.topic, describe_failure(error))
+            self._answers.start(call, partial(self._handle, request), partial(self._deliver, request.topic, reply))
         else:
-            await self._connection.publish(reply, response)
+            self._answers.withdraw(call)
+
+    def _handle(self, request: _Envelope) -> Awaitable[bytes]:
+        return self._handlers[request.topic](request.content)
+
+    def _deliver(self, topic: str, subject: str, read: Callable[[], bytes]) -> None:
+        try:
+            self._outbox.put_nowait((subject, read()))
+        except Exception as error:  # noqa: BLE001 - the caller's request times out, and this node goes on
+            logger.error("peer_request_failed topic=%s reason=%s", topic, describe_failure(error))
+
+    async def _send_outbox(self) -> None:
+        while True:
+            subject, content = await self._outbox.get()
+            try:
+                await self._connection.publish(subject, content)
+            except Exception as error:  # noqa: BLE001 - the later messages must still be sent
+                logger.error("peer_message_failed reason=%s", describe_failure(error))
+            self._outbox.task_done()
 
 
 def _subject_of(token: str) -> str:

@@ -16,7 +16,7 @@ from flowplane_engine.node.gateway.statuses import NODE_ERRORS, to_rpc_error
 from flowplane_engine.node.server.dispatch import explain_error
 from flowplane_engine.node.server.trace_context import AUTHOR_ID, IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.support.replies import Reply
+from flowplane_engine.support.replies import Reply, begin_reply
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -68,16 +68,10 @@ class Leaders:
         """Run a command at its home. Raises `Refused`, and so may the reply."""
         if command.check is not None:
             return Reply(self._check_and_call(command, request))
-        home = command.home
-        router = self._router
-        partition = home.choose(router, request)
-        replica = self.node.replicas.get(partition)
-        is_here = replica is not None and replica.partition.accepts_commands
-        if is_here and home.is_direct(router, partition, request):
-            assert replica is not None
-            if reply := try_at_once(replica.partition, command, request):
-                return reply
-        return Reply(self._call(partition, partial(home.choose, router, request), command, request))
+        partition = command.home.choose(self._router, request)
+        if reply := self._try_here(partition, command, request):
+            return reply
+        return Reply(self._call(partition, partial(command.home.choose, self._router, request), command, request))
 
     async def call_at(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
         """Return the response of one partition's leader, waiting for a leader if there is none."""
@@ -105,27 +99,36 @@ class Leaders:
             raise Refused(outcome.message, RpcStatus(outcome.status))
         return cast("Response", cast("Any", command.response_type).FromString(outcome.response))
 
-    async def serve_forwarded(self, content: bytes) -> bytes:
+    def serve_forwarded(self, content: bytes) -> Reply[bytes]:
         """Answer a call that another node has authorized and forwarded."""
         call = _decode_call(content)
         if not self.node.replicas[call.partition].partition.accepts_commands:
-            return _encode(_Outcome(None))
+            return Reply(None, _encode(_Outcome(None)))
         command = self._commands.get(call.method)
         if command is None:
             message = "The partition's leader runs an earlier release, which lacks this call. Try again soon."
-            return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
+            return Reply(None, _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message)))
         TRACEPARENT.set(call.traceparent)
         IDEMPOTENCY_KEY.set(call.idempotency_key)
         if call.author_id:
             AUTHOR_ID.set(call.author_id)
-        try:
-            response = await self._run_here(call.partition, command, command.request_type.FromString(call.request))
-        except NotLeader:
-            return _encode(_Outcome(None))
-        except Exception as error:  # noqa: BLE001 - the client always gets a response
-            status, message = explain_error(error, call.method)
-            return _encode(_Outcome(status, message=message))
-        return _encode(_Outcome(RpcStatus.OK, response.SerializeToString()))
+        return begin_reply(partial(self._begin_forwarded, command, call)).then(partial(_encode_outcome, call.method))
+
+    def _begin_forwarded(self, command: Command[Any, Any], call: _ForwardedCall) -> Reply[Any]:
+        request = command.request_type.FromString(call.request)
+        reply = self._try_here(call.partition, command, request)
+        return reply or Reply(self._run_here(call.partition, command, request))
+
+    def _try_here(
+        self, partition: int, command: Command[Request, Response], request: Request
+    ) -> Reply[Response] | None:
+        """Run a command at once, if this node leads the partition and neither the command nor its home must wait."""
+        replica = self.node.replicas.get(partition)
+        if replica is None or not replica.partition.accepts_commands:
+            return None
+        if not command.home.is_direct(self._router, partition, request):
+            return None
+        return try_at_once(replica.partition, command, request)
 
     async def _check_and_call(self, command: Command[Request, Response], request: Request) -> Response:
         assert command.check is not None
@@ -159,3 +162,14 @@ class Leaders:
             return cast("Response", await command.home.serve(Arrival(self._router, partition, request, run, pass_on)))
         except NODE_ERRORS as error:
             raise to_rpc_error(error) from None
+
+
+def _encode_outcome(method: str, read: Callable[[], Any]) -> bytes:
+    try:
+        response = read()
+    except NotLeader:
+        return _encode(_Outcome(None))
+    except Exception as error:  # noqa: BLE001 - the client always gets a response
+        status, message = explain_error(to_rpc_error(error) if isinstance(error, NODE_ERRORS) else error, method)
+        return _encode(_Outcome(status, message=message))
+    return _encode(_Outcome(RpcStatus.OK, response.SerializeToString()))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -11,8 +10,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.user_tasks import read_task, work_on_task
 from flowplane_engine.node.gateway.own_protocol import WorkFor
-from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.server.http import HttpResponse, describe_refusal
+from flowplane_engine.node.view_host.command_responses import respond_to_view
 from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH
 
 if TYPE_CHECKING:
@@ -20,6 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.declaration import Command
     from flowplane_engine.node.server.http import HttpService, Responder
     from flowplane_engine.node.server.http_head import HttpHead
+    from flowplane_engine.support.replies import Reply
 
 _CALLS: Final[dict[str, Command[WorkFor, Any]]] = {READ_PATH: read_task, WORK_PATH: work_on_task}
 
@@ -27,18 +26,14 @@ _CALLS: Final[dict[str, Command[WorkFor, Any]]] = {READ_PATH: read_task, WORK_PA
 def serve_task_work(commands: Commands, otherwise: HttpService) -> HttpService:
     """Return a service that handles work on user tasks, and passes the view's other commands to `otherwise`."""
 
-    async def respond(path: str, body: bytes) -> HttpResponse:
-        try:
-            call = WorkFor.FromString(body)
-            call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
-            result = await commands.run(_CALLS[path], call)
-        except Exception as error:  # noqa: BLE001 - the view always gets a response
-            return describe_refusal(describe_error(error, path), path)
-        return HttpResponse(HTTPStatus.OK, result.content if path == READ_PATH else b"{}")
+    def begin(path: str, body: bytes) -> Reply[bytes]:
+        call = WorkFor.FromString(body)
+        call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
+        return commands.run(_CALLS[path], call).convert(lambda result: result.content if path == READ_PATH else b"{}")
 
     def route(head: HttpHead) -> Responder:
         if head.target in _CALLS:
-            return partial(respond, head.target)
+            return partial(respond_to_view, begin, head.target)
         return otherwise(head)
 
     return route

@@ -8,7 +8,12 @@ from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
 from flowplane_engine.node.gateway.calls.imports import ImportCall
 from flowplane_engine.node.gateway.camunda7.commands import Lock, LockedTask
 from flowplane_engine.node.gateway.command_table import load_commands
+from flowplane_engine.node.gateway.commands import serve_partition
 from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
+from flowplane_engine.node.server.http import serve_nothing
+from flowplane_engine.node.server.http_head import HttpHead
+from flowplane_engine.node.view_host.manual_steps import serve_manual_steps
+from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.rest.client import Rest, result_of
@@ -102,6 +107,22 @@ def test_the_common_requests_of_rest_create_no_task(harness, rest):
     rest.post("conditionals/evaluation", variables={})
 
     assert tasks == []
+
+
+@pytest.mark.interpreted
+def test_a_command_of_the_view_creates_no_task(harness, rest):
+    route = serve_manual_steps(serve_partition(harness.partition), serve_nothing)
+
+    async def pause_process():
+        body = b'{"process_id": "process", "is_paused": true}'
+        reply = route(HttpHead("POST", f"{MANUAL_PATH}PauseProcess"))(body)
+        future = reply.start()
+        await future
+        return type(future), reply.finish(future).status
+
+    watch_tasks(harness)
+
+    assert harness.run(pause_process()) == (asyncio.Future, 200)
 
 
 def test_an_idempotency_key_does_not_reach_the_next_call_on_its_connection(harness, rest):

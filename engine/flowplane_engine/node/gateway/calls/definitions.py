@@ -13,11 +13,10 @@ from flowplane_engine.core.records.requests import AddDecisions, AddForm
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.languages.bpmn.forms import read_start_form
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
-from flowplane_engine.node.gateway.declaration import command, waiting_command
+from flowplane_engine.node.gateway.declaration import command
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup
-from flowplane_engine.node.gateway.routing import (
-    ByKey,
-)
+from flowplane_engine.node.gateway.routing import ByKey
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
@@ -51,20 +50,26 @@ def get_decision_file_xml(partition: Partition, request: Lookup) -> Found:
     return Found(file.content)
 
 
-@waiting_command("GetStartForm", Lookup, Found, home=ByKey())
-async def get_start_form(partition: Partition, request: Lookup) -> Found:
+@command("GetStartForm", Lookup, Found, home=ByKey())
+def get_start_form(partition: Partition, request: Lookup) -> Found | Reply[Found]:
     """Return the form that a process's start event links or embeds."""
-    async with partition.reading() as state:
-        process = _find_process(state, request.key)
-        form = choose_form(state, process, process.start_form_id, process.start_form_binding)
-        xml = process.xml
+    state = partition.engine.state
+    process = _find_process(state, request.key)
+    form = choose_form(state, process, process.start_form_id, process.start_form_binding)
     if process.start_form_id:
         return describe_form(form)
-    if embedded := await asyncio.to_thread(read_start_form, xml, process.id, process.is_camunda7):
-        # An embedded form has no key or version of its own.
-        form_id, schema = embedded
-        form = AddForm(process.key, process.version, schema.encode(), form_id)
-    return describe_form(form)
+    return Reply(_read_embedded_form(partition, process, process.xml, form))
+
+
+async def _read_embedded_form(partition: Partition, process: Process, xml: bytes, otherwise: AddForm | None) -> Found:
+    """Parsing a large model would hold up the node's other commands."""
+    await partition.wait_for_disk()
+    embedded = await asyncio.to_thread(read_start_form, xml, process.id, process.is_camunda7)
+    if not embedded:
+        return describe_form(otherwise)
+    # An embedded form has no key or version of its own.
+    form_id, schema = embedded
+    return describe_form(AddForm(process.key, process.version, schema.encode(), form_id))
 
 
 @command("GetForm", Lookup, Found, home=ByKey())
