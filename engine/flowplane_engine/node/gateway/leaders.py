@@ -154,6 +154,9 @@ class Leaders:
 
     async def _run_here(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
         own = self.node.replicas[partition].partition
+        # The leadership may have ended before the task of a forwarded call has begun.
+        if not own.accepts_commands:
+            raise NotLeader
         try:
             if command.home.is_direct(self._router, partition, request):
                 return await run_in_turn(own, command, request)

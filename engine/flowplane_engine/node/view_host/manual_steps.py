@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.command_table import load_commands
 from flowplane_engine.node.gateway.own_protocol import MessageDelivery
-from flowplane_engine.node.view_host.command_responses import respond_to_view
+from flowplane_engine.node.view_host.view_commands import respond_to_view
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 
 if TYPE_CHECKING:

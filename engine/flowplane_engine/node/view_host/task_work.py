@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.user_tasks import read_task, work_on_task
 from flowplane_engine.node.gateway.own_protocol import WorkFor
-from flowplane_engine.node.view_host.command_responses import respond_to_view
+from flowplane_engine.node.view_host.view_commands import respond_to_view
 from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH
 
 if TYPE_CHECKING:

@@ -9,7 +9,6 @@ import socket
 import subprocess
 import time
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import msgspec
@@ -18,13 +17,11 @@ from flowplane_engine.node.backup.erasures import find_key_sources
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
-from flowplane_engine.node.server.http import HttpResponse, describe_refusal
-from flowplane_engine.node.server.http_head import HttpHead
-from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.node.view_host.history_lag import HistoryLag
 from flowplane_engine.node.view_host.history_limit import HistoryLimit
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
+from flowplane_engine.node.view_host.view_commands import run_view_command
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.protocol.connectors import ReadModels
@@ -45,7 +42,7 @@ from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.process_use import count_child
-from flowplane_engine.support.replies import begin_reply
+from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -296,25 +293,16 @@ class ViewChild:
 
     def _serve(self, content: bytes) -> Awaitable[bytes]:
         request = messages.read_view_request(content)
-        if not isinstance(request, messages.Command):
-            return self._serve_waiting(request)
-        AUTHOR_ID.set(request.author_id)
-        head = HttpHead(
-            request.method,
-            request.path,
-            content_type=request.content_type,
-            idempotency_key=request.idempotency_key,
-            traceparent=request.traceparent,
-        )
-        reply = begin_reply(lambda: self._services.commands(head)(request.body))
-        return reply.then(partial(_encode_response, request.path))
+        if isinstance(request, messages.Command):
+            return run_view_command(self._services.commands, request)
+        if isinstance(request, messages.ReadProgress):
+            # A step runs just before its result is sent, so no newer report can overtake this one.
+            return Reply(self._wait_for_acknowledged()).convert(lambda _: messages.encode(self._describe_progress()))
+        return self._serve_waiting(request)
 
     async def _serve_waiting(self, request: messages.ViewRequest) -> bytes:
-        assert not isinstance(request, messages.Command)
+        assert not isinstance(request, messages.Command | messages.ReadProgress)
         match request:
-            case messages.ReadProgress():
-                await self._wait_for_acknowledged()
-                return messages.encode(self._describe_progress())
             case messages.AskCell():
                 return messages.encode(await self.ask_cell(request))
             case ReadModels():
@@ -436,11 +424,3 @@ class ViewChild:
         has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
         is_settled = stored.state == "current" and stored.is_replicated
         return stored.state == "no_space" or (has_all and is_settled)
-
-
-def _encode_response(path: str, read: Callable[[], HttpResponse]) -> bytes:
-    try:
-        response = read()
-    except Refused as error:
-        response = describe_refusal(error, path)
-    return messages.encode(Response(response.status, response.body))

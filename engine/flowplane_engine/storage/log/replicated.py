@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import struct
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogUnavailable, RecordsLost
+from flowplane_engine.storage.log.followers import FollowerWatch
 from flowplane_engine.storage.log.stream import READ_RECORDS, STREAM_NOT_FOUND, Log
 
 if TYPE_CHECKING:
@@ -30,8 +32,6 @@ _READ_ATTEMPTS: Final = 20
 _READ_PAUSE_SECONDS: Final = 0.05
 # A server answers no ping while it reads. After long reads on a busy machine, nodes would reconnect and ask again.
 _READ_BYTES: Final = 256 * 1024
-_MAX_LAG_RECORDS: Final = 10_000
-_MAX_SILENCE_NANOSECONDS: Final = 10 * 10**9
 
 
 class ReplicatedLog(Log):
@@ -57,6 +57,7 @@ class ReplicatedLog(Log):
         self._last_record = last_record
         self._replicas = replicas
         self._leader = ""
+        self._followers = FollowerWatch()
         self._confirmed_end = 0
         self._read_bytes = _READ_BYTES
 
@@ -90,9 +91,8 @@ class ReplicatedLog(Log):
             raise LogUnavailable("the log servers have no leader")
         self.end = stream["state"]["last_seq"]
         self._leader = group["leader"]
-        followers = group.get("replicas", ())
         self.current_servers = list_current_servers(stream)
-        self.missing_servers = {it["name"] for it in followers if _is_missing(it)}
+        self.missing_servers = self._followers.find_missing(group.get("replicas", ()), time.monotonic())
 
     async def confirm_end(self, leader: str) -> None:
         """Take the end from the server that a majority have just named as their leader. Raises `LogUnavailable`."""
@@ -208,11 +208,6 @@ def list_current_servers(stream: dict[str, Any]) -> set[str]:
     if not group.get("leader"):
         return set()
     return {group["leader"], *(it["name"] for it in group.get("replicas", ()) if it["current"])}
-
-
-def _is_missing(follower: dict[str, Any]) -> bool:
-    is_silent = follower.get("offline", False) or follower.get("active", 0) > _MAX_SILENCE_NANOSECONDS
-    return bool(is_silent or follower.get("lag", 0) > _MAX_LAG_RECORDS)
 
 
 def _differ(checksum: int, other: int) -> bool:

@@ -10,10 +10,13 @@ from flowplane_engine.node.gateway.camunda7.commands import Lock, LockedTask
 from flowplane_engine.node.gateway.command_table import load_commands
 from flowplane_engine.node.gateway.commands import serve_partition
 from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
-from flowplane_engine.node.server.http import serve_nothing
-from flowplane_engine.node.server.http_head import HttpHead
+from flowplane_engine.node.rest.service import RestService
 from flowplane_engine.node.view_host.manual_steps import serve_manual_steps
+from flowplane_engine.node.view_host.task_work import serve_task_work
+from flowplane_engine.node.view_host.view_commands import run_view_command
+from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
+from flowplane_engine.protocol.task_callers import WORK_PATH
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.rest.client import Rest, result_of
@@ -110,19 +113,27 @@ def test_the_common_requests_of_rest_create_no_task(harness, rest):
 
 
 @pytest.mark.interpreted
-def test_a_command_of_the_view_creates_no_task(harness, rest):
-    route = serve_manual_steps(serve_partition(harness.partition), serve_nothing)
+@pytest.mark.parametrize(
+    ("path", "body", "status"),
+    [
+        (f"{MANUAL_PATH}PauseProcess", b'{"process_id": "process", "is_paused": true}', 200),
+        ("/v2/process-instances", b'{"processDefinitionId": "quick"}', 200),
+        (WORK_PATH, b"no work", 500),
+    ],
+)
+def test_a_command_of_the_view_creates_no_task(harness, rest, path, body, status):
+    commands = serve_partition(harness.partition)
+    service = serve_manual_steps(commands, serve_task_work(commands, RestService(commands, harness).route))
 
-    async def pause_process():
-        body = b'{"process_id": "process", "is_paused": true}'
-        reply = route(HttpHead("POST", f"{MANUAL_PATH}PauseProcess"))(body)
+    async def run_command():
+        reply = run_view_command(service, messages.Command("POST", path, body))
         future = reply.start()
         await future
-        return type(future), reply.finish(future).status
+        return type(future), messages.read_response(reply.finish(future)).status
 
     watch_tasks(harness)
 
-    assert harness.run(pause_process()) == (asyncio.Future, 200)
+    assert harness.run(run_command()) == (asyncio.Future, status)
 
 
 def test_an_idempotency_key_does_not_reach_the_next_call_on_its_connection(harness, rest):
