@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from itertools import islice
@@ -18,13 +18,15 @@ from common.errors import ControlPlaneError, InvalidRequest
 from provisioning import selectors
 from provisioning.errors import NoView
 from provisioning.models import Cluster
+from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import make_task_mover
 from provisioning.workflows.left_settings import find_settings, list_handed_over, settle_setting
 from provisioning.workflows.task_moves import TaskMover
 from provisioning.workflows.task_people import check_assignee, placeholder_of
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import Credential, Departure, Membership, ScimToken, Webhook
+from tenants.models import Credential, Departure, FormerAddress, Membership, ScimToken, Webhook
+from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 from tenants.services.credentials import revoke_credential
 from tenants.services.departures import Item, get_departure, list_items
@@ -33,6 +35,9 @@ from tenants.services.former_addresses import former_addresses
 from tenants.services.webhooks.subscriptions import delete_webhook
 
 MAX_COUNTED = 500
+CLUSTERS_PER_PAGE = 20
+# Small enough that a cluster's state is still recent at its turn.
+_LOADED_AT_ONCE = 100
 _SECONDS = 15
 # A model can go on naming the person, so a much later request does not rely on what an earlier one found.
 _MAX_ROUND = timedelta(minutes=30)
@@ -68,14 +73,36 @@ class Leftover:
         return self.kind not in _RIGHTS
 
 
-def list_leftovers(actor: Actor, departure: Departure) -> list[Leftover]:
-    """Return what the actor may see of a former member's leftovers. Calls the clusters."""
+@dataclass(frozen=True, slots=True)
+class _Search:
+    """What one request needs in every cluster.
+
+    Attributes:
+        own: the addresses that the former member had.
+        holders: all earlier holders of those addresses.
+        deadline: a monotonic time.
+    """
+
+    actor: Actor
+    departure: Departure
+    own: list[FormerAddress]
+    holders: list[FormerAddress]
+    deadline: float
+
+
+def list_leftovers(actor: Actor, departure: Departure, clusters: Iterable[Cluster] | None = None) -> list[Leftover]:
+    """Return what the actor may see of a former member's leftovers. Calls these clusters, or all."""
     found = [_describe(actor, item) for item in list_items(actor.organization, departure.item_ids)]
-    deadline = time.monotonic() + _SECONDS
+    search = _begin_search(actor, departure)
     in_clusters: list[Leftover] = []
-    for row in _list_clusters(actor):
-        in_clusters += _visit_cluster(actor, row, departure, None, None, deadline)
+    for cluster in _load_details(actor, _list_clusters(actor) if clusters is None else clusters):
+        in_clusters += _visit_cluster(search, cluster, None, None)
     return found + sorted(in_clusters, key=lambda it: (it.name, it.id))
+
+
+def slice_clusters(actor: Actor, cursor: str) -> Slice[Cluster]:
+    """Return the clusters that one page asks, newest first. Each question may wake its cluster."""
+    return slice_newest_first(_list_clusters(actor), Page(CLUSTERS_PER_PAGE, cursor))
 
 
 def settle_departure(
@@ -131,32 +158,48 @@ def _list_clusters(actor: Actor) -> QuerySet[Cluster]:
     return Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?")
 
 
+def _load_details(actor: Actor, rows: Iterable[Cluster]) -> Iterator[ClusterDetail]:
+    """Yield these clusters in their order. The caller decides what the actor learns of them."""
+    reader = replace(actor, permissions=frozenset({Permission.CLUSTERS_READ}))
+    remaining = (row.pk for row in rows)
+    while ids := list(islice(remaining, _LOADED_AT_ONCE)):
+        details = {it.row.pk: it for it in selectors.clusters_with_ids(reader, ids)}
+        yield from (details[key] for key in ids if key in details)
+
+
+def _begin_search(actor: Actor, departure: Departure) -> _Search:
+    known = former_addresses(actor.organization)
+    holders = list(known.filter(address__in=known.filter(membership_id=departure.pk).values("address")))
+    own = [row for row in holders if row.membership_id == departure.pk]
+    return _Search(actor, departure, own, holders, time.monotonic() + _SECONDS)
+
+
 def _name_cluster(actor: Actor, row: Cluster) -> str:
     return row.name if Permission.CLUSTERS_READ in actor.permissions else ""
 
 
 def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: Membership | None) -> list[Leftover]:
     """Return what remains in the clusters, and note the progress if they need more than one request."""
-    deadline = time.monotonic() + _SECONDS
+    search = _begin_search(actor, departure)
     since = timezone.now()
     settled: set[str] = set()
     if departure.settling_since and since - departure.settling_since < _MAX_ROUND:
         since = departure.settling_since
         settled = set(departure.settled_in)
     left: list[Leftover] = []
-    for row in _list_clusters(actor):
-        if row.timeline_name in settled:
+    for cluster in _load_details(actor, _list_clusters(actor)):
+        if cluster.row.timeline_name in settled:
             continue
-        if found := list(_visit_cluster(actor, row, departure, successor, heir, deadline)):
+        if found := list(_visit_cluster(search, cluster, successor, heir)):
             left += found
         else:
-            settled.add(row.timeline_name)
+            settled.add(cluster.row.timeline_name)
     if not left:
         # A quick restore may have begun and ended meanwhile, while there was no settlement for it to reopen.
         changed = [row for row in _list_clusters(actor) if row.timeline_name not in settled]
         left = [Leftover("tasks", row.pk, _name_cluster(actor, row), problem=_HAS_CHANGED) for row in changed]
     stored = Departure.objects.filter(pk=departure.pk)
-    if time.monotonic() < deadline:
+    if time.monotonic() < search.deadline:
         stored.update(settled_in=[], settling_since=None)
     else:
         stored.update(settled_in=sorted(settled), settling_since=since)
@@ -164,25 +207,27 @@ def _settle_clusters(actor: Actor, departure: Departure, successor: str, heir: M
 
 
 def _visit_cluster(
-    actor: Actor, row: Cluster, departure: Departure, successor: str | None, heir: Membership | None, deadline: float
+    search: _Search, cluster: ClusterDetail, successor: str | None, heir: Membership | None
 ) -> Iterator[Leftover]:
     """Yield what remains or may remain in a cluster. Without a `successor`, change nothing."""
+    actor = search.actor
+    row = cluster.row
     name = _name_cluster(actor, row)
     if row.may_lose_changes:
         yield Leftover("tasks", row.pk, name, problem=_MAY_GO_BACK)
         return
-    if departure.setting_ids:
+    if search.departure.setting_ids:
         unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)
-        if time.monotonic() < deadline:
-            yield from _visit_settings(actor, unread, departure, heir, is_settling=successor is not None)
+        if time.monotonic() < search.deadline:
+            yield from _visit_settings(search, cluster, unread, heir, is_settling=successor is not None)
         else:
             yield unread
     count, problem = None, _NO_TIME
     try:
         actor.require(Permission.TASKS_MANAGE)
-        if time.monotonic() < deadline:
-            mover = make_task_mover(actor, selectors.cluster(actor, row.pk, for_tasks=True), deadline)
-            count, problem = _visit(actor, mover, departure, successor)
+        actor.require(Permission.TASKS_WORK)
+        if time.monotonic() < search.deadline:
+            count, problem = _visit(search, make_task_mover(actor, cluster, search.deadline), successor)
     except NoView:
         return
     except ControlPlaneError as error:
@@ -192,12 +237,13 @@ def _visit_cluster(
 
 
 def _visit_settings(
-    actor: Actor, unread: Leftover, departure: Departure, heir: Membership | None, *, is_settling: bool
+    search: _Search, cluster: ClusterDetail, unread: Leftover, heir: Membership | None, *, is_settling: bool
 ) -> Iterator[Leftover]:
     """Yield the settings that remain in one cluster, or `unread` if the cluster fails."""
+    actor = search.actor
     try:
-        cluster = selectors.cluster(actor, unread.id)
-        for kind, setting_id in find_settings(actor, cluster, departure):
+        actor.require(Permission.CLUSTERS_READ)
+        for kind, setting_id in find_settings(actor, cluster, search.departure):
             if is_settling:
                 settle_setting(actor, cluster, kind, setting_id, heir)
             else:
@@ -208,20 +254,18 @@ def _visit_settings(
         yield replace(unread, problem=error.message)
 
 
-def _visit(actor: Actor, mover: TaskMover, departure: Departure, successor: str | None) -> tuple[int | None, str]:
-    known = former_addresses(actor.organization)
-    own = known.filter(membership_id=departure.pk)
+def _visit(search: _Search, mover: TaskMover, successor: str | None) -> tuple[int | None, str]:
     unfinished = _UNFINISHED if mover.moves_candidates else f"{_UNFINISHED} {_NEEDS_UPGRADE}"
-    if mover.clear(list(known.filter(address__in=own.values("address")))):
+    if mover.clear(search.holders):
         return None, unfinished
-    assignees = [placeholder_of(row) if row.reused_at else row.address for row in own]
+    assignees = [placeholder_of(row) if row.reused_at else row.address for row in search.own]
     lists = ("mine", "groups")
     keys = {task["key"] for name in lists for task in islice(mover.list_tasks(assignees, name), MAX_COUNTED)}
     count = min(len(keys), MAX_COUNTED)
     if successor is None or not count:
         return count, ""
     if successor:
-        check_assignee(actor, mover.cluster.pk, successor, mover.clear)
+        check_assignee(search.actor, mover.cluster.pk, successor, mover.clear)
     is_complete = mover.move(assignees, successor) and mover.replace_candidates(assignees, successor)
     return None, "" if is_complete else unfinished
 

@@ -14,7 +14,7 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods
 
 from console.views.common import call_service, no_store, organization_page, status_of
-from provisioning.workflows.departures import MAX_COUNTED, Leftover, list_leftovers, settle_departure
+from provisioning.workflows.departures import MAX_COUNTED, Leftover, list_leftovers, settle_departure, slice_clusters
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.paging import Page, slice_newest_first
@@ -84,9 +84,14 @@ def departure_page(request: HttpRequest, actor: Actor, departure_id: UUID) -> Ht
         else:
             messages.success(request, f"Everything is released or revoked. {_RELEASED_TASKS}")
         return redirect("console:departures")
+    cursor = request.GET.get("cursor", "")
+    clusters = slice_clusters(actor, cursor)
+    leftovers = left or list_leftovers(actor, departure, clusters)
     context = {
         "departure": departure,
-        "leftovers": [(_KINDS[it.kind], it, _page_of(it)) for it in left or list_leftovers(actor, departure)],
+        "leftovers": [(_KINDS[it.kind], it, _page_of(it)) for it in leftovers],
+        # A settlement asks all clusters, and lists all that remains.
+        "asked_clusters": clusters if not left and (cursor or clusters.next_cursor) else None,
         "has_address": former_addresses(actor.organization).filter(membership_id=departure.pk).exists(),
         "is_unfinished": bool(left),
         "max_counted": MAX_COUNTED,

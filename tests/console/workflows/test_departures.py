@@ -6,7 +6,9 @@ from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
+from django.db import connection
 from django.db.models import F
+from django.test.utils import CaptureQueriesContext
 from django.utils import timezone
 
 from billing.models import Plan
@@ -19,6 +21,7 @@ from tenants.services.departures import reopen_departures
 from tests.automation import make_webhook
 from tests.console.pages import text_of
 from tests.factories import Person, make_credential, unique
+from tests.provisioning.conftest import make_clusters
 from tests.provisioning.rows import make_healthy
 from tests.tenants.directory import Directory, member
 from tests.tenants.mailbox import deliver_all
@@ -118,6 +121,24 @@ def test_admins_are_told_what_a_leaver_has_left(alice, api, browser, old, leaver
     assert "Deployments" in text_of(browser(alice), path)
     assert old in text_of(browser(alice), "/departures")
     assert [it.to for it in deliver_all() if path in it.body] == [[alice.user.email]]
+
+
+def test_the_page_of_a_large_organization_asks_some_clusters_and_leads_to_the_others(
+    alice, api, browser, orders, leaver
+):
+    make_clusters(alice.organization, 30, region=orders.row.region_id)
+    client = browser(alice)
+    with CaptureQueriesContext(connection) as statements:
+        first = client.get(leaver[0])
+    older = client.get(f"{leaver[0]}?cursor={first.context['asked_clusters'].next_cursor}")
+
+    # The budget of every page, and a token for each cluster that it asks.
+    assert len(statements) <= 20 + 20
+    assert "This page has asked 20 of your clusters" in first.text
+    assert ["1 open" in first.text, "1 open" in older.text] == [False, True]
+    assert ["Ask older clusters" in first.text, "Ask older clusters" in older.text] == [True, False]
+    by_rest = api(alice).get(f"/api/v1{leaver[0]}").json()["leftovers"]
+    assert len([it for it in by_rest if it["kind"] == "tasks"]) == 31
 
 
 def test_one_step_hands_tasks_over_and_revokes_the_rest(alice, browser, directory, old, leaver, tasks_of):
