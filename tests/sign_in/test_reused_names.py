@@ -89,6 +89,13 @@ def test_a_next_holder_who_comes_before_the_renamed_admin_is_refused(corp, admin
     assert "linked to another user" in sign_in_at(service, corp, hire(ADA)).text
 
 
+@pytest.mark.parametrize("service", [okta, google])
+def test_a_name_with_other_capitals_is_the_same_name(corp, admin, service):
+    sign_in_at(service, corp, EMPLOYEE)
+
+    assert opened_by(service, corp, EMPLOYEE.renamed(ADA.title())) == admin
+
+
 @pytest.mark.parametrize("service", [entra_id, only_if_asked])
 def test_a_next_holder_gains_nothing_by_removing_the_request_for_a_persistent_id(corp, admin, service):
     sign_in_at(service, corp, EMPLOYEE)

@@ -90,7 +90,8 @@ def may_link(provider: IdentityProvider, member: Membership, identity: Identity)
     """Return whether an unknown identity that has the member's address may become the member's."""
     if member.object_digest:
         return False
-    if not member.subject_digest:
+    # An administrator may have changed only the capitals of a name.
+    if not member.subject_digest or (identity.name and identity.name == member.name_digest):
         return True
     lost = _lost_addresses(member)
     is_renamed = member.provider_address in ("", *lost) and _is_linked_to(member, _digests_of(provider, lost))
