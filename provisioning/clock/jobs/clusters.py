@@ -9,6 +9,7 @@ from django.db.models.functions import Now
 from provisioning.clock.declaration import PeriodicJob
 from provisioning.services.closing import progress as closing
 from provisioning.services.cluster import automatic_growth, automatic_restarts, automatic_suspensions, schedules
+from provisioning.services.maintenance.due import query_unhindered
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
 from tenants.db_time import database_now
@@ -71,6 +72,8 @@ JOBS = (
         name="maintenance",
         purpose="Starts and follows maintenance and fleet upgrades.",
         run=run_maintenance,
+        query_due=lambda: query_unhindered(database_now()),
+        has_work=lambda: True,
         interval=timedelta(seconds=10),
         time_limit=timedelta(minutes=10),
     ),

@@ -82,6 +82,11 @@ def start_due(now: datetime) -> None:
             return
 
 
+def query_unhindered(now: datetime) -> QuerySet[PendingMaintenance]:
+    """Return the due maintenance that no limit holds back, because none runs in its region."""
+    return _startable(now).filter(max_parallel__gt=0).exclude(cluster__region__in=_started().values("cluster__region"))
+
+
 def _started() -> QuerySet[PendingMaintenance]:
     return PendingMaintenance.objects.filter(state=MaintenanceState.STARTED)
 

@@ -16,6 +16,7 @@ from tenants import mail
 from tenants.models import OutgoingMail
 from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_RELEASE
 from tests.factories import make_organization
+from tests.periodic_jobs import JOBS
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy, reconcile_until_idle, reloaded
 from tests.provisioning.rows import offer_release
@@ -60,6 +61,19 @@ def test_an_upgrade_is_mailed_twice_and_a_missed_window_waits_for_the_next(clust
     reconcile_until_idle(cluster)
     assert (state_at(WINDOW + WEEK), reloaded(cluster).release_id) == ("completed", CURRENT_RELEASE)
     assert cluster.operations.get(kind="upgrade").actor_label == "Maintenance"
+
+
+def test_the_clock_watches_maintenance_that_could_start_and_does_not(cluster):
+    schedule()
+    job = JOBS["maintenance"]
+    assert not job.query_due()
+    PendingMaintenance.objects.update(not_before=Now(), deadline=Now(), due_at=Now())
+    assert list(job.query_due()) == [PendingMaintenance.objects.get()]
+
+    job.run()
+
+    assert PendingMaintenance.objects.get().state == "started"
+    assert not job.query_due()
 
 
 def test_neither_postponing_nor_another_window_passes_the_deadline(alice, cluster):
