@@ -154,17 +154,21 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
 
 def _count_recent_enlargements(row: Cluster) -> int:
     """Count the operations that have enlarged the volumes within `EXPANSION_WINDOW`, whatever their kind."""
-    since = database_now() - sizing.EXPANSION_WINDOW
-    sets_disk = Q(changes__has_any_keys=["disk_mib", "plan_type"])
-    operations = row.operations.filter(sets_disk, state=OperationState.SUCCEEDED).order_by("finished_at")
+    ended = row.operations.exclude(finished_at=None).order_by("finished_at")
+    in_window = Q(finished_at__gt=Now() - sizing.EXPANSION_WINDOW)
+    operations = ended.filter(changes__has_any_keys=["disk_mib", "plan_type"]).annotate(is_recent=in_window)
     disk_of_size = dict(Size.objects.values_list("pk", "disk_mib"))
-    count = largest_mib = 0
-    for changes, finished_at in operations.values_list("changes", "finished_at"):
+    count = 0
+    largest_mib = 0
+    for changes, state, is_recent in operations.values_list("changes", "state", "is_recent"):
         before_mib, after_mib = changes.get("disk_mib") or [disk_of_size.get(slug) for slug in changes["plan_type"]]
+        # The disk of an operation that has failed or was cancelled may have arrived all the same.
+        if not after_mib or (state != OperationState.SUCCEEDED and after_mib > row.disk_mib):
+            continue
         # A creation has no disk before it, and a volume never shrinks with its size.
-        if before_mib and after_mib and after_mib > max(before_mib, largest_mib) and finished_at > since:
+        if is_recent and before_mib and after_mib > max(before_mib, largest_mib):
             count += 1
-        largest_mib = max(largest_mib, after_mib or 0)
+        largest_mib = max(largest_mib, after_mib)
     return count
 
 

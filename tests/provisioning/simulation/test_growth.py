@@ -220,6 +220,20 @@ def test_the_disk_of_an_ended_expansion_is_counted_and_is_billed_once_it_arrives
     assert world.engine.nodes[0].history_limit_mib == 512
 
 
+def test_a_disk_that_arrives_after_its_cancellation_counts_among_the_daily_changes(world):
+    cancel(world, start_slow_expansion(world))
+    world.engine.nodes[0].disk_mib = 2048
+    world.run(900)
+    world.region.can_grow_disks = True
+    LimitException.objects.update(max_disk_mib=2**20)
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, max_disk_gib=64)
+
+    world.engine.needed_disk_mib = 1536
+    watch(world, 4, 240)
+
+    assert world.row.disk_mib == 4 * 2048
+
+
 def test_an_expansion_that_never_reached_the_region_costs_nothing(world):
     cancel(world, start(world).send("expand_disk"))
 
