@@ -362,7 +362,9 @@ groups:
         labels: {severity: info}
         annotations:
           concern: log_server
-          summary: Clusters in {{ $labels.region }} have a log server that can lose acknowledged commands in a power cut.
+          summary: >-
+            Clusters in {{ $labels.region }} have a log server that can lose acknowledged commands in a power cut, or
+            sleep with one whose version is unknown.
           runbook: docs/runbook.md#alerts
       - alert: FlowplaneImageUnverified
         expr: max without (instance, pod) (flowplane_concerns{concern="unverified"}) > 0

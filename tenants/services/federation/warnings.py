@@ -74,7 +74,7 @@ def warn_of_tokens(tokens: Sequence[ScimToken]) -> dict[UUID, list[str]]:
         return {}
     organization_id = tokens[0].organization_id
     is_risky = any(token.limits is None for token in tokens) and _has_limited_groups(organization_id)
-    of_all = _warn_of_external_ids(organization_id)
+    of_all = _warn_of_directory(organization_id)
     return {it.pk: [_UNLIMITED_DIRECTORY, *of_all] if is_risky and it.limits is None else of_all for it in tokens}
 
 
@@ -82,7 +82,7 @@ def list_organizations_known_by_name() -> list[Organization]:
     """Return the organizations whose provider or directory identifies somebody only by a name. For the system role."""
     found = {provider.organization_id for provider in IdentityProvider.objects.all() if count_links_by_name(provider)}
     with_directory = set(ScimToken.objects.values_list("organization_id", flat=True))
-    found.update(filter(_warn_of_external_ids, with_directory - found))
+    found.update(filter(_warn_of_directory, with_directory - found))
     return list(Organization.objects.filter(pk__in=found).order_by("name", "pk"))
 
 
@@ -90,6 +90,10 @@ def _describe_remedy(provider: IdentityProvider) -> str:
     if provider.protocol == "oidc":
         return _SEND_SUBJECT
     return _SEND_NAME_ID + ("" if provider.requests_persistent_id else _ASK_FOR_NAME_ID) + _EXCEPTIONS
+
+
+def _warn_of_directory(organization_id: UUID) -> list[str]:
+    return [*_warn_of_shared_accounts(organization_id), *_warn_of_external_ids(organization_id)]
 
 
 def _warn_of_external_ids(organization_id: UUID) -> list[str]:
@@ -100,7 +104,7 @@ def _warn_of_external_ids(organization_id: UUID) -> list[str]:
         return []
     sent = "a name as externalId" if named.get("externalId") else "a user name without an externalId"
     example = named.get("externalId") or named.get("userName", "")
-    return [*_warn_of_shared_accounts(organization_id), _NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
+    return [_NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
 
 
 def _warn_of_shared_accounts(organization_id: UUID) -> list[str]:
@@ -109,8 +113,8 @@ def _warn_of_shared_accounts(organization_id: UUID) -> list[str]:
     Releases up to 0.5.0 gave a deleted user's account to whoever came with the same name. Nothing that is stored tells
     a returning person from the name's next holder, so only the owner can decide.
     """
-    deletions = AuditEvent.objects.for_organization(organization_id).filter(action="scim_user.deleted")
-    deletions = deletions.annotate(address=KT("changes__email__0")).filter(
+    events = AuditEvent.objects.for_organization(organization_id).filter(action="scim_user.deleted")
+    deletions = events.annotate(address=KT("changes__email__0")).filter(
         address=OuterRef("address"), at__gt=OuterRef("user__date_joined"), at__lt=OuterRef("created_at")
     )
     users = ScimUser.objects.for_organization(organization_id).filter(Exists(deletions), is_active=True)
