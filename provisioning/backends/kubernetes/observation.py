@@ -214,17 +214,21 @@ class Observation:
 
     @property
     def is_late(self) -> bool:
-        """Whether a pod is slow to become ready or to end, so that drift should be checked now and then.
+        """Whether a pod is slow to become ready, to end or to be replaced, so that drift is checked now and then.
 
-        A missing object may be the cause, and the other pods may wait for their restart for days. A resize ends by its
-        deadline instead, and the objects of its layout may not suit the running pods.
+        A missing object may be the cause, and outdated pods may wait for their restart for days. The objects of another
+        size may not suit the running pods, so these are left alone. A resize ends by its deadline.
         """
         workload = self._workload
-        may_wait_long = self._desired.size.nodes > 1 and not self._desired.is_resizing
-        if not workload.staying_pods or (workload.awaits_restart(self._desired) and not may_wait_long):
+        staying = workload.staying_pods.values()
+        awaits_restart = workload.awaits_restart(self._desired)
+        loses_peers = self._desired.size.nodes == 1 and not all(pod.is_single for pod in staying)
+        if not staying or (awaits_restart and (self._desired.is_resizing or loses_peers)):
             return False
-        is_slow = any(not pod.is_ready and self._age(pod.raw) > LATE_SECONDS for pod in workload.staying_pods.values())
-        return is_slow or any(pod.is_stuck(self._objects.now) for pod in self._pods.values())
+        old = [pod for pod in staying if self._age(pod.raw) > LATE_SECONDS]
+        is_standing_still = awaits_restart and len(old) == len(self._pods)
+        is_slow = any(not pod.is_ready for pod in old)
+        return is_standing_still or is_slow or any(pod.is_stuck(self._objects.now) for pod in self._pods.values())
 
     @property
     def needs_warnings(self) -> bool:

@@ -32,11 +32,9 @@ def are_untried(desired: DesiredCluster, start_digest: str) -> bool:
 
 def find_kept_kinds(desired: DesiredCluster, workload: Workload, start_digest: str) -> KeptKinds:
     """Return what a repair must not touch, because the next pod has to start as the last one did."""
-    if _awaits_trial(desired, workload, start_digest):
-        # The template may name Secrets and ConfigMaps that the new values do not.
+    if workload.awaits_restart(desired) or _awaits_trial(desired, workload, start_digest):
+        # The template may name Secrets and ConfigMaps that its successor does not.
         return KeptKinds(WORKLOAD_KINDS, WORKLOAD_KINDS | {SECRET.name, CONFIG_MAP.name})
-    if workload.awaits_restart(desired):
-        return KeptKinds(WORKLOAD_KINDS, WORKLOAD_KINDS)
     return KeptKinds()
 
 

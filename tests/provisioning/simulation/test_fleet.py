@@ -4,8 +4,8 @@ import pytest
 
 from tests.provisioning.simulation.fleet_histories import run_history_of_fleet
 
-# A mistyped value and a replaced pool, each beside an unscheduled pod.
-QUICK_SEEDS = (2, 8)
+# A mistyped value and a replaced pool, each beside an unscheduled pod, and new keys beside a restart that stands still.
+QUICK_SEEDS = (2, 8, 11)
 SEEDS = [pytest.param(seed, marks=() if seed in QUICK_SEEDS else pytest.mark.chaos) for seed in range(200)]
 
 

@@ -283,15 +283,17 @@ def test_drift_is_only_checked_if_the_pod_matches_the_desired_state() -> None:
     assert not is_steady(RESTORED, ready())
 
 
-def test_unready_pod_that_matches_the_desired_state_becomes_late() -> None:
+def test_a_pod_that_stays_unready_or_outdated_becomes_late() -> None:
     def is_late(desired: DesiredCluster, raw_pod: dict[str, Any]) -> bool:
         return Observation(desired, objects_of(raw_pod), SETTINGS).is_late
 
     assert is_late(DESIRED, pod(age_seconds=60))
     assert not is_late(DESIRED, pod(age_seconds=10)), "a normal start can take this long"
     assert not is_late(DESIRED, ready())
-    assert not is_late(replace(DESIRED, requested_restarts=1), pod(age_seconds=60))
-    assert not is_late(RESTORED, pod(age_seconds=60))
+    assert is_late(replace(DESIRED, requested_restarts=1), pod(age_seconds=60))
+    assert is_late(RESTORED, ready(since=60)), "its restart may never come"
+    assert not is_late(RESTORED, pod(age_seconds=10))
+    assert not is_late(replace(DESIRED, requested_restarts=1, is_resizing=True), pod(age_seconds=60))
 
 
 @pytest.mark.parametrize(
