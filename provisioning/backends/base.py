@@ -260,6 +260,21 @@ class HasStartSettings(Protocol):
     def read_start_digest(self) -> str:
         """Return a digest of those settings, as this process has them. It sends no request."""
 
+    def read_full_digest(self) -> str:
+        """Return a digest that also covers the settings which need no restart. It sends no request."""
+
+
+@runtime_checkable
+class HasZones(Protocol):
+    """A backend whose volumes may be out of reach of the machines that its settings select."""
+
+    def find_lacking_zones(self) -> Mapping[UUID, str]:
+        """Return the clusters with a volume where the present settings get no machine, each with that place's name.
+
+        Raises:
+            Temporary: the region has not decided yet. The next call goes on.
+        """
+
 
 @runtime_checkable
 class KeepsRevocations(Protocol):

@@ -192,8 +192,9 @@ class DesiredCluster:
         sleeps_with_webhooks: its owner accepts that a sender may give up during a slow wake.
         is_revoking: a revocation of all tokens is open.
         expanded_disk_mib: each node's disk, if that is more than the size's. A change restarts nothing.
-        tried_settings: the digest of the region's last settings with which a node has served. Other settings reach the
-            cluster only with a node that starts anyway. None: all settings count as tried.
+        tried_settings: the digest of the region's last settings with which a node has served, and could in this
+            cluster's zones. Other settings reach it only with a node that starts anyway. None: all count as tried.
+        unsuited_settings: the digest of settings that are known to select no machine in a zone of this cluster.
     """
 
     cluster_id: UUID
@@ -231,6 +232,7 @@ class DesiredCluster:
     is_revoking: bool = False
     expanded_disk_mib: int = 0
     tried_settings: str | None = None
+    unsuited_settings: str | None = None
 
     @property
     def digest(self) -> str:

@@ -75,6 +75,12 @@ class Region(models.Model):
     # The last such digest with which any cluster has served, and the last with which a replicated one has.
     tried_settings = models.CharField(max_length=16, default="", db_default="", editable=False)
     settings_tried_by_replicas = models.CharField(max_length=16, default="", db_default="", editable=False)
+    # The last such digest that was tried in the zones of the volumes, and whether any of these had no machine.
+    settings_checked_for_zones = models.CharField(max_length=16, default="", db_default="", editable=False)
+    lacks_zones = models.BooleanField(default=False, db_default=False, editable=False)
+    # A digest that also covers the settings which need no restart, and when its last change retries stalled clusters.
+    full_settings_digest = models.CharField(max_length=16, default="", db_default="", editable=False)
+    retry_stalled_at = models.DateTimeField(null=True, blank=True, editable=False)
     # None until the first check, and in a region that fetches releases on demand.
     installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
     # A region that fetches releases offers these only once it has pulled their images.

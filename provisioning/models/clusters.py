@@ -339,6 +339,8 @@ class Cluster(OwnedByOrganization):
     unavailable_since = models.DateTimeField(null=True, editable=False)
     # When its region's edge has last refused one of its clients. The clock process clears it after a quiet time.
     edge_refused_at = models.DateTimeField(null=True, editable=False)
+    # A zone with one of its volumes in which its region's settings select no machine. It then keeps the earlier ones.
+    lacking_zone = models.TextField(default="", db_default="", editable=False)
     # Since when a known fault has kept the clients of a rollout or a resize waiting.
     failing_since = models.DateTimeField(null=True, editable=False)
     # The first failed attempt to bring the current revocations to all nodes.

@@ -381,7 +381,13 @@ OPERATOR_ALERTS = {
         "With their region’s earlier settings",
         Cluster,
         lambda rows: region_settings.select_outdated(rows.managed()),
-        lambda row: _message_of(row, ConditionType.APPLIED) or "It has not been compared with the new ones yet.",
+        region_settings.explain_outdated,
+    ),
+    "settings_held": OperatorAlert(
+        "Held back from new settings",
+        Cluster,
+        lambda rows: region_settings.select_held_back(rows.managed()),
+        region_settings.explain_outdated,
     ),
     "former": OperatorAlert(
         "On a former engine",

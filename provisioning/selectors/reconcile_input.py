@@ -181,7 +181,8 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         desired,
         succeeds_with_majority=_succeeds_with_majority(row, situation),
         is_revoking=any(declaration_of(operation.kind).revokes_tokens for operation in side_operations),
-        tried_settings=row.region.tried_settings,
+        tried_settings=_find_tried_settings(row),
+        unsuited_settings=row.region.settings_checked_for_zones if row.lacking_zone else None,
     )
     declared = declaration_of(situation.operation)
     if declared.changes_size or (situation.operation and row.previous_size_id):
@@ -211,6 +212,13 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         # A plan to stop a node would not be carried out, and would only keep exited nodes from starting.
         return replace(inputs, desired=replace(desired, is_stalled=True))
     return inputs
+
+
+def _find_tried_settings(row: Cluster) -> str:
+    """Settings count as tried for a cluster only if they also select a machine where its volumes are."""
+    region = row.region
+    has_machines = region.settings_checked_for_zones == region.tried_settings and not row.lacking_zone
+    return region.tried_settings if has_machines else ""
 
 
 def _succeeds_with_majority(row: Cluster, situation: Situation) -> bool:

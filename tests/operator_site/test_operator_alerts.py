@@ -119,6 +119,7 @@ def break_rows(person):
         "undrained": {"region": draining},
         "behind": {"channel": "next"},
         "settings": {"conditions": [{"type": "Applied", "status": "True", "reason": "RegionSettingsChanged"}]},
+        "settings_held": {"lacking_zone": "north-b"},
         "unsupported": {"release": Release.objects.create(version="1.99.0", supported_until="2020-01-01")},
         "former": {"release": Release.objects.create(version="8.5.8")},
     }
@@ -152,7 +153,7 @@ def break_rows(person):
     rows["restore_test"] = make_backup(other, error_message="The last restore test failed.")
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}
-    region = update(other.region, unreachable_since=Now(), total_memory_gib=1)
+    region = update(other.region, unreachable_since=Now(), total_memory_gib=1, settings_changed_at=EARLIER)
     rows |= dict.fromkeys(("unreachable", "unwatched", "full", "edge_down", "edge_crowded", "waker"), region)
     kept.keep("edges", {"down": [region.pk], "crowded": [region.pk], "lacks_waker": [region.pk]})
     installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())

@@ -162,6 +162,7 @@ class FakeRegion:
     faults_after: dict[str, list[Exception]] = field(default_factory=dict)
     slow: bool = False
     has_leaders: bool = True
+    other_settings: str = "first"
     settings_digest: str = ""
     writes_backups: bool = False
     crash_on_start: bool = False
@@ -486,6 +487,9 @@ class FakeRegion:
 
     def read_start_digest(self) -> str:
         return self.settings_digest
+
+    def read_full_digest(self) -> str:
+        return self.read_start_digest() + self.other_settings
 
     def read_region_record(self) -> Mapping[str, Any]:
         self._raise("read_region_record", self.faults)

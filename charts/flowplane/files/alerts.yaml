@@ -422,6 +422,14 @@ groups:
           concern: settings
           summary: The new settings of {{ $labels.region }} have not reached {{ $value }} clusters.
           runbook: docs/admin/kubernetes.md#changing-the-values-later
+      - alert: FlowplaneRegionSettingsHeldBack
+        expr: max without (instance, pod) (flowplane_concerns{concern="settings_held"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: settings_held
+          summary: The new settings of {{ $labels.region }} have not passed their trial for {{ $value }} clusters.
+          runbook: docs/admin/kubernetes.md#changing-the-values-later
       - alert: FlowplaneFormerEngines
         expr: max without (instance, pod) (flowplane_concerns{concern="former"}) > 0
         for: 14d

@@ -20,6 +20,7 @@ from provisioning.backends.engine.cluster import choose_backup_node
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.log_excerpt import build_excerpt
 from provisioning.backends.engine.node import Node, NodeReport, NodeStatus, find_restore_failure
+from provisioning.backends.engine.start_settings import digest_settings
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
@@ -29,6 +30,7 @@ from provisioning.backends.kubernetes import apply, fence, new_clusters, reserva
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
+from provisioning.backends.kubernetes.checks.zone_checks import find_lacking_zones
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.connection import connect
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
@@ -154,6 +156,14 @@ class KubernetesBackend:
     def read_start_digest(self) -> str:
         """See `HasStartSettings`."""
         return self._settings.start_digest
+
+    def read_full_digest(self) -> str:
+        """See `HasStartSettings`."""
+        return digest_settings(None, {"start": self._settings.start_digest, "values": self._settings.values})
+
+    def find_lacking_zones(self) -> Mapping[UUID, str]:
+        """See `HasZones` and `zone_checks`."""
+        return find_lacking_zones(self._api, lambda: self._charts, self._settings)
 
     def read_start_key(self, cluster_id: UUID, node_id: int, uptime: timedelta) -> str:
         """See `HasStartKeys`. Takes one request."""
@@ -293,7 +303,7 @@ class KubernetesBackend:
             return
         failed_starts = FailedStarts(desired, workload, self._settings.start_digest)
         if failed_starts.need_repair:
-            self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+            self._writer.apply_all(failed_starts.started_state, fenced, workload, starts=max(workload.starts, 1))
             self._writer.delete_pods(fenced, failed_starts.pods.values())
             return
         kept = find_kept_kinds(desired, workload, self._settings.start_digest)

@@ -7,13 +7,15 @@ never been ready holds nothing that its volume lacks, so its pod can be replaced
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
+from functools import cached_property
 
 from provisioning.backends.kubernetes.data_checks import would_lose_data
 from provisioning.backends.kubernetes.objects.kinds import meta
 from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
 from provisioning.backends.kubernetes.pod_settings import are_untried, has_outdated_settings
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.domain.spec import DesiredCluster, Lifecycle
+from provisioning.domain.spec import DesiredCluster, DesiredRelease, Lifecycle
 
 # A start takes a few seconds, and several times that on a busy machine.
 LATE_SECONDS = 30.0
@@ -39,17 +41,26 @@ class FailedStarts:
 
     @property
     def need_repair(self) -> bool:
-        """Whether a repair must renew the templates, and replace `pods`.
-
-        A change of the cluster must not reach a template before the planner restarts a node for it. The planner then
-        begins with one of `pods`.
-        """
-        cells = self._workload.cells
+        """Whether a repair must renew the templates for `started_state`, and replace `pods`."""
         if self._desired.lifecycle is not Lifecycle.RUNNING or self._workload.is_stopped:
             return False
-        if not all(cell.template.is_current(self._desired) for cell in cells):
+        cells = self._workload.cells
+        if not self.pods and not any(map(self._has_refused_pod, cells)):
             return False
-        return bool(self.pods) or any(map(self._has_refused_pod, cells))
+        # Any other change reaches a template only when the planner restarts a node, which then begins with `pods`.
+        return all(cell.template.is_current(self.started_state) for cell in cells)
+
+    @cached_property
+    def started_state(self) -> DesiredCluster:
+        """The desired state, but with the earlier release and data while a rollout has not stopped a node yet.
+
+        Such a rollout may need all nodes before it stops any, and would wait for the failed pod until its rollback.
+        """
+        desired, template = self._desired, self._workload.template
+        is_stopping = any(not cell.replicas for cell in self._workload.cells)
+        if not desired.may_roll_back or template.is_current(desired) or template.data is None or is_stopping:
+            return desired
+        return replace(desired, release=DesiredRelease(template.release), data=template.data)
 
     def _has_refused_pod(self, cell: Workload) -> bool:
         """Return whether the controller has tried in vain to create a pod from a template with earlier values."""
@@ -63,6 +74,9 @@ class FailedStarts:
         now = self._workload.read_at
         # The process on a silent machine may still run.
         if pod.is_machine_silent:
+            return False
+        # The earlier values may yet get a machine, whereas the present ones are known not to.
+        if self._desired.unsuited_settings == self._start_digest:
             return False
         if pod.is_engine_up:
             return pod.starting_seconds(now) > NEVER_READY_SECONDS

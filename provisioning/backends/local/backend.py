@@ -202,6 +202,10 @@ class LocalBackend:
         """See `HasStartSettings`."""
         return self._settings.start_digest
 
+    def read_full_digest(self) -> str:
+        """See `HasStartSettings`. A local region has no other objects than its nodes."""
+        return self._settings.start_digest
+
     def can_wake(self) -> bool:
         """See `CanSleep`."""
         return True

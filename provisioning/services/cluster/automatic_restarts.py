@@ -46,6 +46,7 @@ def query_outdated() -> QuerySet[Cluster]:
         lifecycle=Lifecycle.RUNNING,
         size__replication_factor__gt=1,
         pause_reason="",
+        lacking_zone="",
         region__maintenance_since=None,
         region__unreachable_since=None,
     )
@@ -74,7 +75,8 @@ def has_free_slot(row: Cluster) -> bool:
     """
     region = Region.objects.get(pk=row.region_id)
     # A worker may have found the new settings before their own job has.
-    are_tried = region.settings_tried_by_replicas == settings_trial.read_present_digest(region)
+    digest = settings_trial.read_present_digest(region)
+    are_tried = region.settings_tried_by_replicas == region.settings_checked_for_zones == digest
     slots = PARALLEL_RESTARTS if are_tried else 1
     unfinished = settings_trial.query_unfinished(region)
     # The cluster's own failed restart ends with its next one.

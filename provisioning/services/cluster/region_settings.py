@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import timedelta
 from enum import IntEnum
+from uuid import UUID
 
 from django.db import transaction
 from django.db.models import DurationField, ExpressionWrapper, F, Q, QuerySet, Value
 from django.db.models.functions import Least, Now, Random
 
-from common.errors import Conflict
-from provisioning.conditions import SETTINGS_CHANGED
+from common.errors import Conflict, Temporary
+from provisioning import executor
+from provisioning.backends.base import HasZones
+from provisioning.conditions import SETTINGS_CHANGED, from_json, message_of
 from provisioning.domain.enums import ConditionType
+from provisioning.domain.self_tests import Outcome
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
 from provisioning.services import settings_trial
+from provisioning.services.cluster import stalled_clusters
 from provisioning.services.self_tests import runs as self_tests
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.db_time import database_now
@@ -23,6 +29,8 @@ from tenants.periodic import isolating, skip_locked
 
 # Until then, a worker may still have the earlier settings.
 RESTART_TIME = timedelta(minutes=2)
+# A trial takes less, even if a cloud has to add a machine for it.
+TRIAL_TIME = timedelta(minutes=15)
 # A self-test may fail for a passing reason, such as a full region.
 SELF_TEST_INTERVAL = timedelta(minutes=15)
 # The clusters become due at this pace, so that teams' requests do not wait behind them.
@@ -40,7 +48,7 @@ class _Step(IntEnum):
 
 
 def follow_changes() -> None:
-    """Record each region's present settings, and have new ones tried and rolled out. Calls no region."""
+    """Record each region's present settings, and have new ones tried and rolled out."""
     for region in Region.objects.all():
         with isolating(region):
             _follow(region)
@@ -52,7 +60,41 @@ def select_outdated(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
     return rows.filter(HAS_OLD_SETTINGS | is_uncompared, lifecycle=Lifecycle.RUNNING)
 
 
+def select_held_back(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
+    """Select the clusters that new settings should have reached by now, and will not reach without an operator."""
+    digest = F("region__settings_digest")
+    is_on_trial = ~Q(region__tried_settings=digest, region__settings_checked_for_zones=digest)
+    waiting = select_outdated(rows).filter(is_on_trial, is_asleep=True)
+    is_overdue = Q(region__settings_changed_at__lt=Now() - TRIAL_TIME)
+    return rows.filter(is_overdue, Q(pk__in=waiting.values("pk")) | ~Q(lacking_zone=""))
+
+
+def explain_outdated(row: Cluster) -> str:
+    """Return what a cluster with earlier settings is waiting for."""
+    region = row.region
+    if row.lacking_zone:
+        return (
+            f"The region’s settings select no machine in {row.lacking_zone}, where a volume of this cluster is. "
+            "Add a machine there, or correct the settings."
+        )
+    if region.tried_settings != region.settings_digest:
+        return f"No cluster has served with the new settings yet. {_explain_self_test(region)}".rstrip()
+    if region.settings_checked_for_zones != region.settings_digest:
+        return "The new settings have not been checked in the zones of the region’s volumes yet."
+    return message_of(from_json(row.conditions), ConditionType.APPLIED) or "It gets the new settings within minutes."
+
+
+def _explain_self_test(region: Region) -> str:
+    if refusal := self_tests.explain_refusal(region):
+        return refusal
+    ended = region.self_tests.filter(checks_ended_at__gte=region.settings_changed_at or Now()).order_by("created_at")
+    checks = test.checks if (test := ended.last()) else []
+    failures = [check.message for check in checks if check.outcome == Outcome.FAILED]
+    return f"Their self-test has failed: {failures[0]}" if failures else ""
+
+
 def _follow(region: Region) -> None:
+    stalled_clusters.retry_after_change(region, delay=RESTART_TIME)
     digest = settings_trial.read_present_digest(region)
     if digest != region.settings_digest:
         _record_change(region, digest)
@@ -62,6 +104,8 @@ def _follow(region: Region) -> None:
         # A region that is in maintenance, or is being tested, gets its test later.
         with suppress(Conflict):
             self_tests.request(region)
+    # This comes last, because only it calls the region.
+    _check_zones(region)
 
 
 def _record_change(region: Region, digest: str) -> None:
@@ -71,12 +115,40 @@ def _record_change(region: Region, digest: str) -> None:
     region.save(update_fields=["settings_digest", "settings_changed_at", "settings_steps_left"])
 
 
+def _check_zones(region: Region) -> None:
+    """Mark the clusters that the settings would leave without a machine, and go on checking until there is none."""
+    clusters = Cluster.objects.filter(region=region)
+    marked = dict(clusters.exclude(lacking_zone="").values_list("pk", "lacking_zone"))
+    if region.settings_checked_for_zones == region.settings_digest and not (region.lacks_zones or marked):
+        return
+    backend = executor.backend_of(region.slug, region.backend)
+    lacking: Mapping[UUID, str] = {}
+    if isinstance(backend, HasZones):
+        if region.maintenance_since or region.unreachable_since:
+            return
+        try:
+            lacking = backend.find_lacking_zones()
+        except Temporary:
+            return
+    for cluster_id in marked.keys() | lacking.keys():
+        zone = lacking.get(cluster_id, "")
+        if zone != marked.get(cluster_id, ""):
+            clusters.filter(pk=cluster_id).update(lacking_zone=zone)
+    if marked.keys() - lacking.keys():
+        region.settings_steps_left = max(region.settings_steps_left, _Step.UPDATE_CLUSTERS)
+    region.settings_checked_for_zones = region.settings_digest
+    # The region ends its check only in a call that finds nothing, also if the marked clusters have left by then.
+    region.lacks_zones = bool(lacking)
+    region.save(update_fields=["settings_checked_for_zones", "lacks_zones", "settings_steps_left"])
+
+
 def _take_steps(region: Region) -> None:
     if region.settings_changed_at and database_now() < region.settings_changed_at + RESTART_TIME:
         return
     if region.settings_steps_left == _Step.COMPARE_CLUSTERS:
         _take_step(region, Q(is_asleep=False))
-    if region.settings_steps_left == _Step.UPDATE_CLUSTERS and region.tried_settings == region.settings_digest:
+    are_tried = region.tried_settings == region.settings_checked_for_zones == region.settings_digest
+    if region.settings_steps_left == _Step.UPDATE_CLUSTERS and are_tried:
         _take_step(region, HAS_OLD_SETTINGS | Q(is_asleep=True))
 
 

@@ -94,15 +94,22 @@ def query_abandoned() -> QuerySet[SelfTest]:
     return _list_workable().filter(lease_expires_at__lt=Now())
 
 
+def explain_refusal(region: Region) -> str:
+    """Return why the region cannot be tested now, or ""."""
+    if region.maintenance_since or region.lost_since:
+        return "A region cannot be tested while it is in maintenance or declared lost."
+    if stale_database.is_stale():
+        return "No region can be tested while the database is stale."
+    if not Size.objects.exists() or not Channel.objects.exists():
+        return "A test needs a size and a channel. Add them to the catalogue."
+    return ""
+
+
 def _queue(slug: str) -> SelfTest:
     """Return the region's queued test, which is created if there is none. Needs a transaction."""
     region = Region.objects.select_for_update(no_key=True).get(pk=slug)
-    if region.maintenance_since or region.lost_since:
-        raise Conflict("A region cannot be tested while it is in maintenance or declared lost.")
-    if stale_database.is_stale():
-        raise Conflict("No region can be tested while the database is stale.")
-    if not Size.objects.exists() or not Channel.objects.exists():
-        raise Conflict("A test needs a size and a channel. Add them to the catalogue.")
+    if refusal := explain_refusal(region):
+        raise Conflict(refusal)
     for abandoned in query_abandoned().filter(region=region):
         _end_checks(abandoned, _INTERRUPTED)
     test, _ = SelfTest.objects.get_or_create(region=region, checks_ended_at=None)

@@ -9,7 +9,8 @@ from urllib.request import urlopen
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.kubernetes.objects.names import namespace_of
+from provisioning.backends.kubernetes.checks.zone_checks import ZONE_CHECKS
+from provisioning.backends.kubernetes.objects.names import cluster_of_namespace, namespace_of
 from provisioning.domain.operator_notes import with_plain_notes, without_notes
 from provisioning.domain.sleep import Room
 from provisioning.domain.spec import Lifecycle
@@ -17,7 +18,7 @@ from provisioning.planner import StartEngine, next_action
 from tests.charts.cases import get_object
 from tests.charts.room.region import NAMESPACE, as_list, next_token, wait_until
 from tests.kubernetes import KubectlError, Kubernetes
-from tests.provisioning.backends.contract import converge
+from tests.provisioning.backends.contract import converge, with_retries
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
@@ -265,6 +266,23 @@ def test_a_wake_in_a_zone_without_machines_says_so(region):
 
     wait_until(lambda: region.explain(sleeper))
     assert without_notes(region.explain(sleeper)) == "The engine has no machine in the zone of its volume."
+
+
+def test_values_are_found_to_lack_a_sleepers_zone_until_their_pool_has_a_machine_there(region):
+    region.add_machine("x", 3000)
+    region.add_machine("y", 3000)
+    region.add_machine("x", 3000, pool="second")
+    sleepers = [*region.add_sleepers("x"), *region.add_sleepers("y")]
+    wait_until(lambda: all(region.cluster.get(f"pv/{it}")["status"]["phase"] == "Bound" for it in sleepers))
+    reached, stranded = map(cluster_of_namespace, sleepers)
+    backend = region.backend_with({"scheduling": {"nodeSelector": {"pool": "second"}}})
+
+    wait_until(lambda: with_retries(backend.find_lacking_zones).get(stranded) == "y")
+
+    assert reached not in with_retries(backend.find_lacking_zones)
+    region.add_machine("y", 3000, pool="second")
+    wait_until(lambda: stranded not in with_retries(backend.find_lacking_zones))
+    region.cluster.kubectl("delete", "namespace", ZONE_CHECKS, "--ignore-not-found")
 
 
 def test_the_waker_may_write_nothing_but_placeholders(region, accounts):

@@ -1,14 +1,18 @@
 """A region's new settings reach its replicated clusters without an outage."""
 
 from datetime import timedelta
+from unittest.mock import Mock
+from uuid import uuid4
 
 import pytest
+from django.db.models import F
 from django.db.models.functions import Now
 
-from common.errors import Permanent
-from provisioning import services
+from common.errors import Permanent, Temporary
+from provisioning import selectors, services
 from provisioning.domain.self_tests import Check, Outcome
 from provisioning.models import Cluster, Operation, Region, SelfTest
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services.cluster import automatic_restarts, region_settings
 from provisioning.services.self_tests import runs
 from tests.periodic_jobs import run_jobs
@@ -79,7 +83,7 @@ def test_one_cluster_tries_new_settings_before_the_others_get_them(create_outdat
     assert count_restarts() == 1
 
     reconcile_now(first, 8)
-    run_jobs("automatic_restarts")
+    run_jobs("region_settings", "automatic_restarts")
 
     assert count_restarts() == 3
 
@@ -250,3 +254,69 @@ def test_no_self_test_runs_while_no_cluster_waits_for_it(create_outdated):
     run_jobs("region_settings", "automatic_restarts", "region_settings")
 
     assert not SelfTest.objects.exists()
+
+
+def explain_held_back():
+    alert = OPERATOR_ALERTS["settings_held"]
+    return [alert.explain(row) for row in alert.select(Cluster.objects.all())]
+
+
+def let_trial_time_pass():
+    Region.objects.update(settings_changed_at=F("settings_changed_at") - region_settings.TRIAL_TIME)
+    Cluster.objects.update(observed_at=F("observed_at") - region_settings.TRIAL_TIME)
+
+
+def test_the_operator_learns_why_a_trial_does_not_reach_the_sleepers(alice, region):
+    create_healthy(alice, cluster_request())
+    Cluster.objects.update(is_asleep=True)
+    region.settings_digest = "new"
+    region.faults["start"] = [Permanent("A policy in the region rejected the pod.")]
+    run_jobs("region_settings")
+    run_self_test()
+    assert explain_held_back() == []
+
+    let_trial_time_pass()
+
+    (reason,) = explain_held_back()
+    assert "self-test has failed: A policy in the region rejected the pod." in reason
+    Region.objects.update(maintenance_since=Now())
+    assert "cannot be tested while it is in maintenance" in explain_held_back()[0]
+
+
+def find_tried_settings(row):
+    return selectors.load_reconcile_input(row.pk).desired.tried_settings
+
+
+def test_settings_reach_no_cluster_in_whose_zone_they_select_no_machine(create_outdated, region, monkeypatch):
+    monkeypatch.setattr(region_settings, "RESTART_TIME", timedelta())
+    stranded, other = create_outdated("resilient", "resilient")
+    answers = [Temporary("The scheduler has not tried every zone yet."), {stranded.pk: "north-b"}, {}]
+    monkeypatch.setattr(region, "find_lacking_zones", Mock(side_effect=answers), raising=False)
+    run_jobs("region_settings")
+    Region.objects.update(tried_settings="new", settings_tried_by_replicas="new")
+    assert find_tried_settings(other) != "new"
+
+    run_jobs("region_settings", "automatic_restarts")
+    let_trial_time_pass()
+
+    assert [find_tried_settings(row) == "new" for row in (stranded, other)] == [False, True]
+    assert [it.cluster for it in Operation.objects.filter(kind="restart")] == [other]
+    (reason,) = explain_held_back()
+    assert "select no machine in north-b" in reason
+
+    Cluster.objects.update(due_at=Now() + timedelta(hours=6))
+    run_jobs("region_settings", "region_settings")
+
+    assert (find_tried_settings(stranded), explain_held_back()) == ("new", [])
+    assert Cluster.objects.filter(pk=stranded.pk, due_at__lt=Now() + timedelta(seconds=1)).exists()
+
+
+def test_the_check_of_the_zones_goes_on_until_it_finds_nothing(region, monkeypatch):
+    has_moved_away = {uuid4(): "north-b"}
+    find_lacking_zones = Mock(side_effect=[has_moved_away, {}])
+    monkeypatch.setattr(region, "find_lacking_zones", find_lacking_zones, raising=False)
+    region.settings_digest = "new"
+
+    run_jobs(*["region_settings"] * 3)
+
+    assert find_lacking_zones.call_count == 2

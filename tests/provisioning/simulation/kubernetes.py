@@ -66,10 +66,10 @@ class KubernetesView:
         is_compared = initial.is_steady or initial.is_late
         return Observation(self.desired, replace(found, drift=drift), settings) if is_compared else initial
 
-    def list_failed_nodes(self) -> list[int]:
-        """Return the nodes whose pods a repair replaces."""
+    def list_failed_nodes(self) -> dict[int, DesiredCluster]:
+        """Return the nodes whose pods a repair replaces, each with the state that its new pod gets."""
         failed_starts = FailedStarts(self.desired, self._build_workload(), settings_with(self.pool).start_digest)
-        return list(failed_starts.pods) if failed_starts.need_repair else []
+        return dict.fromkeys(failed_starts.pods, failed_starts.started_state) if failed_starts.need_repair else {}
 
     def keeps_template(self) -> bool:
         """Return whether a comparison and a repair leave out the pods' template."""

@@ -8,6 +8,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from django.conf import settings
 
+from common.errors import Permanent
 from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
@@ -56,9 +57,14 @@ class SimulatedRegion(FakeRegion):
     # The pool of machines that its values select, and the pools that exist.
     pool: str = "first"
     pools: set[str] = field(default_factory=lambda: {"first"})
+    # This value concerns no pod, but the API server refuses its object.
+    has_rejected_value: bool = False
 
     def read_start_digest(self):
         return kubernetes.settings_with(self.pool).start_digest
+
+    def read_full_digest(self):
+        return f"{self.pool} {self.has_rejected_value}"[:16]
 
     def advance(self):
         for engine in self.engines.values():
@@ -195,6 +201,8 @@ class SimulatedRegion(FakeRegion):
 
     def start(self, desired, nodes, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
+        if self.has_rejected_value:
+            raise Permanent("The region rejected a NetworkPolicy. Check the chart's values for this region.")
         is_refused = any(node.fault is NodeFault.START_REFUSED for it, node in engine.nodes.items() if it in nodes)
         if is_refused and not desired.requires_data:
             raise PortTaken("A node's port is in use.")
@@ -279,8 +287,8 @@ class SimulatedRegion(FakeRegion):
             engine.template_pool = self.pool
         if not any(node.is_asleep for node in engine.nodes.values()):
             engine.master_key = settings.MASTER_KEYS[0]
-        for node_id in failed:
-            self._start_node(engine, engine.nodes[node_id], desired)
+        for node_id, state in failed.items():
+            self._start_node(engine, engine.nodes[node_id], state)
 
     def can_wake(self):
         return self.has_waker

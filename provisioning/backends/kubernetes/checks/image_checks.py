@@ -14,6 +14,7 @@ from provisioning.backends.kubernetes.copies import find_references, read_origin
 from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, POD, SECRET, STATEFUL_SET, Object, meta
 from provisioning.backends.kubernetes.objects.names import ENGINE, MANAGED_BY, MANAGER, POD_SECURITY
+from provisioning.backends.kubernetes.objects.places import require_terms
 from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
 from provisioning.backends.kubernetes.reservation import WAIT_SECONDS
 from provisioning.backends.kubernetes.settings import KubernetesSettings
@@ -31,9 +32,7 @@ def find_unverified(api: Api, charts: Charts, settings: KubernetesSettings, vers
     """Return the releases whose pod has not started yet. The kubelet keeps trying to pull a missing image."""
     namespace = api.get(NAMESPACE, "", CHECKS)
     if namespace is None and versions:
-        extra = extra_metadata(settings.values, SAMPLE.cluster_id)
-        metadata = {**extra, "name": CHECKS, "labels": {**extra["labels"], MANAGED_BY: MANAGER, **POD_SECURITY}}
-        namespace = api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": NAMESPACE.name, "metadata": metadata})
+        namespace = create_check_namespace(api, settings, CHECKS)
     if namespace is None or meta(namespace).get("deletionTimestamp"):
         return list(versions)
     lacking = [version for version in versions if not _has_started(api, charts, settings, version)]
@@ -42,6 +41,13 @@ def find_unverified(api: Api, charts: Charts, settings: KubernetesSettings, vers
     elif len(lacking) == len(versions) and _refuses_pods(api, namespace):
         raise Temporary(f"The region refuses the pod that verifies an image. See the events in the namespace {CHECKS}.")
     return lacking
+
+
+def create_check_namespace(api: Api, settings: KubernetesSettings, name: str) -> Object:
+    """Create a namespace with the region's labels that belongs to no cluster."""
+    extra = extra_metadata(settings.values, SAMPLE.cluster_id)
+    metadata = {**extra, "name": name, "labels": {**extra["labels"], MANAGED_BY: MANAGER, **POD_SECURITY}}
+    return api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": NAMESPACE.name, "metadata": metadata})
 
 
 def _refuses_pods(api: Api, namespace: Object) -> bool:
@@ -68,10 +74,10 @@ def _has_started(api: Api, charts: Charts, settings: KubernetesSettings, version
     return True
 
 
-def build_check(charts: Charts, version: str, program: Object) -> Object:
+def build_check(charts: Charts, version: str, program: Object, *, terms: Sequence[Object] = ()) -> Object:
     """Return a StatefulSet, because Flowplane may not create pods. Its pod goes where an engine's would.
 
-    `program` has the container's `command` or `args`.
+    `program` has the container's `command` or `args`. The machine must also match one of the node selector `terms`.
     """
     (rendered,) = charts.render_stateful_sets(RenderInput(replace(SAMPLE, release=DesiredRelease(version))))
     template = rendered["spec"]["template"]
@@ -83,6 +89,7 @@ def build_check(charts: Charts, version: str, program: Object) -> Object:
         container |= {name: engine[name] for name in ("livenessProbe", "readinessProbe", "ports")}
     spec = {name: value for name, value in template["spec"].items() if name in _INHERITED}
     spec |= {"containers": [container], "automountServiceAccountToken": False, "terminationGracePeriodSeconds": 0}
+    spec = dict(require_terms(spec, list(terms)))
     # A StatefulSet does not replace a pod that is stuck, so corrected values need another.
     name = f"image-{digest_of(json.dumps([version, spec], sort_keys=True))}"
     # A platform's admission rules may require the region's labels. Flowplane's own would make it a cluster's pod.

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
+from uuid import UUID
 
 from provisioning.backends.engine.node import CONTINUING_EXIT, explain_exit, restore_from
 from provisioning.backends.kubernetes.objects.kinds import Object, annotations_in, meta
@@ -22,7 +23,7 @@ from provisioning.backends.kubernetes.objects.names import (
 )
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.sleep import Room
-from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, DesiredData
+from provisioning.domain.spec import STOP_GRACE_SECONDS, BackupRef, DesiredCluster, DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.
@@ -76,6 +77,16 @@ class Pod:
         """The timeline that it was started on, or None if its annotation is not a number."""
         text = annotations_in(self.raw).get(TIMELINE, "0")
         return int(text) if text.isdecimal() else None
+
+    @property
+    def data(self) -> DesiredData | None:
+        """The data that it was started on, or None if its annotations do not name any."""
+        cluster_id, _, number = annotations_in(self.raw).get(RESTORE_FROM, "").partition("/")
+        try:
+            source = BackupRef(UUID(cluster_id), int(number)) if cluster_id else None
+        except ValueError:
+            return None
+        return None if self.timeline is None else DesiredData(self.timeline, source)
 
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the pod was started with this timeline and source backup."""

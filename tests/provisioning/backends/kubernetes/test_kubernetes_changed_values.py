@@ -12,9 +12,12 @@ from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes import sleep
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
+from provisioning.backends.kubernetes.failed_starts import FAILED_START_DRIFT
 from provisioning.backends.kubernetes.objects.names import SYSTEM, WAKE_AT
 from provisioning.backends.kubernetes.workload import read_workload
+from provisioning.domain.spec import DesiredRelease
 from tests.charts.cases import merged
+from tests.engine_releases import LATER_RELEASE
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.contract import await_observed, converge, with_retries
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully
@@ -212,6 +215,22 @@ def test_a_corrected_value_heals_a_cluster_without_a_majority_while_a_change_wai
 
         assert all(node.healthy and node.digest == restarted.digest for node in observed.nodes)
         assert list_volumes(harness, desired) == volumes
+
+
+def test_a_corrected_value_heals_a_pod_with_its_earlier_release_while_an_upgrade_waits_for_all_nodes(harness):
+    with new_cluster(harness, size=REPLICATED) as desired:
+        reconcile_fully(harness, desired)
+        harness.await_serving(desired)
+        converge(with_values(harness, MISTYPED), desired, harness.next_token)
+        harness.namespace(desired).delete_pod("engine-1")
+        await_unscheduled(harness, desired, 1)
+        upgraded = replace(desired, release=DesiredRelease(LATER_RELEASE), may_roll_back=True)
+        assert harness.backend.observe(upgraded).drift == FAILED_START_DRIFT
+
+        with_retries(harness.backend.repair, upgraded, fencing_token=harness.next_token())
+
+        wait_until(lambda: sum(pod.is_ready for pod in read(harness, desired).pods.values()) == 3, "The new pod")
+        assert all(pod.is_current(desired) for pod in read(harness, desired).pods.values())
 
 
 def test_a_sleeper_without_its_volume_can_be_kept_from_waking(harness):

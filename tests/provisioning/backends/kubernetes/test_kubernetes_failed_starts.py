@@ -81,3 +81,10 @@ def test_a_template_is_renewed_only_if_its_pod_cannot_be_created(known_pods, is_
     stateful_set["spec"]["template"]["metadata"]["annotations"][SETTINGS_DIGEST] = "earlier"
 
     assert FailedStarts(single.DESIRED, Workload(stateful_set), "present").need_repair is is_refused
+
+
+def test_a_pod_keeps_its_earlier_values_if_the_present_ones_have_no_machine_in_its_zone():
+    pod = PODS["waiting for a mount"][0]
+
+    assert not is_replaced(pod, desired=replace(single.DESIRED, unsuited_settings=single.SETTINGS.start_digest))
+    assert is_replaced(pod, desired=replace(single.DESIRED, unsuited_settings="corrected since"))
