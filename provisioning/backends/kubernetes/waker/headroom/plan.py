@@ -76,7 +76,8 @@ def plan_placeholders(region: RegionState, settings: HeadroomSettings, now: floa
     """Return the placeholders, those for the groups' largest sleepers first."""
     volumes = {volume.claim: volume for volume in region.volumes.values() if volume.is_bound}
     waiting = {pod.key: pod for pod in region.waiting_pods.values()}
-    # The scheduler counts an attached disk even while it tries out an eviction, so it never evicts for a slot.
+    # Since Kubernetes 1.32, the scheduler counts VolumeAttachments, also while it tries out an eviction. So it never
+    # evicts for a slot.
     needy = (pod.key for pod in waiting.values() if pod.awaits_slot and now - pod.created_at < MAX_YIELD_SECONDS)
     claims = ((namespace, f"{CLAIM_PREFIX}{name}") for namespace, name in needy)
     yielding = {volumes[claim].place for claim in claims if claim in volumes}
