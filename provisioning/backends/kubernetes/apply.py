@@ -11,12 +11,18 @@ from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
 from provisioning.backends.kubernetes import admission, system
 from provisioning.backends.kubernetes.charts import ClusterSecrets
 from provisioning.backends.kubernetes.client.api import Api
-from provisioning.backends.kubernetes.client.errors import ObjectChanged, ObjectMissing, explaining_unserved
+from provisioning.backends.kubernetes.client.errors import (
+    ObjectChanged,
+    ObjectInvalid,
+    ObjectMissing,
+    explaining_unserved,
+)
 from provisioning.backends.kubernetes.fence import ATTEMPTS, FencedNamespace, require_held
 from provisioning.backends.kubernetes.objects.drift import Key, diff_object, diff_value, key_of
 from provisioning.backends.kubernetes.objects.kinds import (
     POLICY_KINDS,
     SECRET,
+    SERVICE,
     STATEFUL_SET,
     Kind,
     Object,
@@ -38,6 +44,7 @@ from provisioning.backends.kubernetes.objects.names import (
     namespace_of,
     selector_of,
 )
+from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster
 
@@ -101,8 +108,13 @@ def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> Object:
     Raises:
         ObjectChanged: the object was modified concurrently.
     """
-    with explaining_unserved(kind_of(desired)):
-        applied = api.apply(kind_of(desired), fenced.namespace, desired)
+    try:
+        with explaining_unserved(kind_of(desired)):
+            applied = api.apply(kind_of(desired), fenced.namespace, desired)
+    except ObjectInvalid as error:
+        if "loadBalancerClass" not in error.internal or not _delete_unserved_balancer(api, fenced, desired):
+            raise
+        applied = api.apply(SERVICE, fenced.namespace, desired)
     content = {name: part for name, part in desired.items() if name not in {"apiVersion", "kind", "metadata"}}
     if "spec" in content:
         # A StatefulSet's claim templates are immutable.
@@ -111,6 +123,15 @@ def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> Object:
         change = {"metadata": {"resourceVersion": meta(applied).get("resourceVersion")}, **content}
         return api.merge(kind_of(desired), fenced.namespace, name_in(desired), change)
     return applied
+
+
+def _delete_unserved_balancer(api: Api, fenced: FencedNamespace, desired: Object) -> bool:
+    """Return whether a Service has made way for another class, which cannot change. One with an address stays."""
+    for live in api.find(SERVICE, fenced.namespace, fields=f"metadata.name={name_in(desired)}").items:
+        if live["spec"]["type"] == "LoadBalancer" and not value_at(live, "status.loadBalancer.ingress"):
+            api.delete(SERVICE, fenced.namespace, name_in(live), uid=str(meta(live)["uid"]))
+            return True
+    return False
 
 
 def _list_policies(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> dict[Key, Object]:

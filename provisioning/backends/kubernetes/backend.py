@@ -26,7 +26,7 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.kubernetes import apply, fence, new_clusters, reservation, sleep, system
+from provisioning.backends.kubernetes import apply, fence, new_clusters, reservation, sleep, system, unbound_claims
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
@@ -300,6 +300,9 @@ class KubernetesBackend:
         is_sleeper = workload.is_asleep and workload.template.is_current(desired)
         if workload.is_stopped and not is_sleeper:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
+            return
+        if node_ids := unbound_claims.find_outdated_claims(desired, workload, self._settings):
+            unbound_claims.delete_claims(self._api, fenced, workload, node_ids)
             return
         failed_starts = FailedStarts(desired, workload, self._settings.start_digest)
         if failed_starts.need_repair:

@@ -21,6 +21,7 @@ from common.errors import Temporary
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
+from provisioning.backends.kubernetes.objects.claims import Claim
 from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
     NAMESPACE,
@@ -256,8 +257,7 @@ def _may_share_machines(first: Object, second: Object) -> bool:
 
 def _is_unbound_in_other_class(live: Object, desired: Object) -> bool:
     """The region's values have changed. The StorageClass of a claim cannot, but this claim has no data."""
-    wanted = desired["spec"].get("storageClassName")
-    return bool(wanted) and not live["spec"].get("volumeName") and live["spec"].get("storageClassName") != wanted
+    return Claim(live).is_blank and Claim(live).lacks_class(desired["spec"].get("storageClassName", ""))
 
 
 def _list_pod_names(cell: Object) -> list[str]:

@@ -41,6 +41,7 @@ from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod,
 from provisioning.backends.kubernetes.pod_settings import has_outdated_settings
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.sleep import find_phase, lacks_room_to_wake
+from provisioning.backends.kubernetes.unbound_claims import UNBOUND_CLAIM_DRIFT, find_outdated_claims
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
@@ -290,6 +291,8 @@ class Observation:
 
     @property
     def _drift(self) -> str:
+        if find_outdated_claims(self._desired, self._workload, self._settings):
+            return UNBOUND_CLAIM_DRIFT
         return self._objects.drift or (FAILED_START_DRIFT if self._failed_starts.need_repair else "")
 
     def _state(self, node_id: int) -> NodeState:

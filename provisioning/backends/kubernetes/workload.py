@@ -95,6 +95,12 @@ class Workload:
         return max(map(size_mib, self._spec.get("volumeClaimTemplates") or ()), default=0)
 
     @property
+    def template_class(self) -> str:
+        """The StorageClass of that claim, or "" for the default one."""
+        claims = self._spec.get("volumeClaimTemplates") or ()
+        return next((claim["spec"].get("storageClassName", "") for claim in claims), "")
+
+    @property
     def version(self) -> str:
         """The StatefulSet's resource version, or "" if it does not exist."""
         return str(meta(self.stateful_set or {}).get("resourceVersion", ""))

@@ -34,6 +34,16 @@ class Claim:
         """The largest disk that its volume has room for: the inverse of `volume_mib`."""
         return max(self.capacity_mib - volume_mib(0), 0) // 2
 
+    @property
+    def is_blank(self) -> bool:
+        """Whether it has no volume, and awaits none with data, as an operator's claim for a snapshot would."""
+        spec = self.raw.get("spec") or {}
+        return not any(spec.get(name) for name in ("volumeName", "dataSource", "dataSourceRef", "selector"))
+
+    def lacks_class(self, storage_class: str) -> bool:
+        """Return whether it names another StorageClass than this one. Any class may be the default one, ""."""
+        return bool(storage_class) and self.raw["spec"].get("storageClassName") != storage_class
+
     def is_smaller_than(self, mib: int) -> bool:
         """Return whether it has a volume with less than this capacity."""
         return 0 < self.capacity_mib < mib

@@ -9,7 +9,7 @@ import pytest
 from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
-from provisioning.backends.kubernetes import sleep
+from provisioning.backends.kubernetes import sleep, unbound_claims
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.failed_starts import FAILED_START_DRIFT
@@ -21,7 +21,7 @@ from tests.engine_releases import LATER_RELEASE
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.contract import await_observed, converge, with_retries
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_harness import REPLICATED, KubernetesHarness, make_settings
+from tests.provisioning.backends.kubernetes_harness import REPLICATED, SMALL, KubernetesHarness, make_settings
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.kubernetes
@@ -231,6 +231,36 @@ def test_a_corrected_value_heals_a_pod_with_its_earlier_release_while_an_upgrade
 
         wait_until(lambda: sum(pod.is_ready for pod in read(harness, desired).pods.values()) == 3, "The new pod")
         assert all(pod.is_current(desired) for pod in read(harness, desired).pods.values())
+
+
+@pytest.mark.parametrize("size", [SMALL, REPLICATED], ids=["single", "replicated"])
+def test_a_corrected_storage_class_heals_a_new_cluster(harness, size, monkeypatch):
+    monkeypatch.setattr(unbound_claims, "LATE_SECONDS", -1)
+    mistyped = with_values(harness, {"storage": {"className": "encrpyted"}})
+    with new_cluster(harness, size=size) as desired:
+        with_retries(mistyped.start, desired, desired.node_ids, fencing_token=harness.next_token())
+        for node_id in desired.node_ids:
+            await_unscheduled(harness, desired, node_id)
+        assert mistyped.observe(desired).drift == ""
+
+        observed = reconcile_fully(harness, desired)
+
+        assert all(node.healthy for node in observed.nodes)
+        volumes = list_volumes(harness, desired)
+        converge(mistyped, desired, harness.next_token)
+        assert list_volumes(harness, desired) == volumes, "a claim with a volume stays, whatever its class"
+
+
+def test_a_corrected_class_heals_a_load_balancer_that_has_no_address(harness):
+    def with_class(name):
+        return with_values(harness, {"edge": {"kind": "loadBalancer", "loadBalancer": {"className": name}}})
+
+    with new_cluster(harness) as desired:
+        with_retries(with_class("cloud.test/nbl").start, desired, [0], fencing_token=harness.next_token())
+
+        converge(with_class("cloud.test/nlb"), desired, harness.next_token)
+
+        assert harness.namespace(desired).get("service/gateway")["spec"]["loadBalancerClass"] == "cloud.test/nlb"
 
 
 def test_a_sleeper_without_its_volume_can_be_kept_from_waking(harness):
