@@ -309,6 +309,8 @@ def _deleting(is_requested: bool) -> _Entry:
 
 def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
+        if observed.has_outdated_settings and observed.sleep.is_away:
+            return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings will arrive without a wake."
         if observed.has_outdated_settings:
             return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings apply from the next restart."
         if observed.is_held_by_monitors(desired.size):

@@ -81,7 +81,8 @@ def explain_outdated(row: Cluster) -> str:
         return f"No cluster has served with the new settings yet. {_explain_self_test(region)}".rstrip()
     if region.settings_checked_for_zones != region.settings_digest:
         return "The new settings have not been checked in the zones of the region’s volumes yet."
-    return message_of(from_json(row.conditions), ConditionType.APPLIED) or "It gets the new settings within minutes."
+    applied = message_of(from_json(row.conditions), ConditionType.APPLIED)
+    return applied or "It has not been compared with the new settings yet."
 
 
 def _explain_self_test(region: Region) -> str:

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from flowplane_shared.sleep import SleepPhase
+from provisioning import conditions
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT
 from provisioning.backends.kubernetes import sleep, unbound_claims
@@ -75,6 +76,7 @@ def test_a_sleeper_gets_new_values_and_repairs_without_a_wake(harness):
         changed = with_values(harness, HARMLESS)
         observed = changed.observe(desired)
         assert (observed.has_outdated_settings, observed.repairs_asleep) == (True, True)
+        assert "without a wake" in str(conditions.derive(desired, observed, None, deletion_requested=False))
 
         observed = converge(changed, desired, harness.next_token)
 
@@ -83,6 +85,13 @@ def test_a_sleeper_gets_new_values_and_repairs_without_a_wake(harness):
         assert (workload.replicas, workload.wake_at) == (0, wake_at)
         assert workload.template.raw["metadata"]["labels"]["pool"] == "second"
         assert harness.namespace(desired).get("resourcequota")["items"]
+
+
+def test_a_value_that_changes_no_pod_changes_only_the_full_digest(harness):
+    changed = with_values(harness, {"storage": {"className": "encrypted"}})
+
+    assert changed.read_start_digest() == harness.backend.read_start_digest()
+    assert changed.read_full_digest() != harness.backend.read_full_digest()
 
 
 def count_requests(backend, desired):
