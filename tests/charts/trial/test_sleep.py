@@ -279,7 +279,7 @@ def test_a_wake_without_room_is_an_outage_until_there_is_room(kubernetes, flowpl
     with ThreadPoolExecutor(1) as threads, full_machine(kubernetes, flowplane, evicted_mib=kept_mib):
         threads.submit(sleeper.client.shake_hands)
         shown = reader.wait_for_phase(sleeper.id, "unhealthy", seconds=180)
-        assert "room" in str(shown["conditions"])
+        assert "The region has no memory to wake this cluster." in str(shown["conditions"])
         poll_slowly(lambda: "unhealthy" in list_alerts(flowplane))
 
     reader.wait_for_phase(sleeper.id, "healthy")
