@@ -279,7 +279,7 @@ def format_day_interval(days: int) -> str:
 
 def format_days(days: int) -> str:
     """Format a number of days, such as "1 day" or "7 days"."""
-    return _pluralize(days, "day")
+    return count_of(days, "day")
 
 
 def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:
@@ -288,7 +288,7 @@ def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:
 
 def format_layout(nodes: int, partitions: int, replication_factor: int, cells: int = 1) -> str:
     """Format a layout, such as "3 nodes, 3 partitions, replication factor 3"."""
-    parts = [_pluralize(nodes, "node"), _pluralize(partitions, "partition")]
+    parts = [count_of(nodes, "node"), count_of(partitions, "partition")]
     if cells > 1:
         parts[0] += f" in {cells} cells"
     return ", ".join(parts if replication_factor == 1 else [*parts, f"replication factor {replication_factor}"])
@@ -299,8 +299,9 @@ def format_mebibytes(mebibytes: int) -> str:
     return f"{mebibytes} MiB" if mebibytes < 1024 else f"{round(mebibytes / 1024, 1):g} GiB"
 
 
-def _pluralize(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+def count_of(count: int, noun: str) -> str:
+    """Return "1 job" or "1,200 jobs"."""
+    return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('s') else 's'}"
 
 
 def format_duration(seconds: float) -> str:

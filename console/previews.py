@@ -112,11 +112,17 @@ def _preview(change: partial[Any]) -> services.Preview:
     return services.preview(change.func, **change.keywords)
 
 
-def as_shown(request: HttpRequest, change: partial[_T]) -> Callable[[], _T]:
-    """Return a cluster's change that raises `PreviewNotShown` unless the request's page has shown its preview."""
+def as_shown(request: HttpRequest, change: partial[_T], previewed: dict[str, Any] | None = None) -> Callable[[], _T]:
+    """Return a cluster's change that raises `PreviewNotShown` unless the request's page has shown its preview.
+
+    A caller that already has the result of `show_change` passes it as `previewed`, which saves a dry run.
+    """
 
     def apply() -> _T:
-        _identify(_preview(change)).require(request)
+        present = previewed or show_change(change)
+        if "error" in present:
+            raise present["error"]
+        present["shown"].require(request)
         return change()
 
     return apply

@@ -10,7 +10,7 @@ from django.forms.boundfield import BoundField
 
 from billing.pricing.money import format_money
 from console.forms.sizes import AVAILABILITY, MEMORY, QUESTIONS, SCALE, Question
-from console.labels import format_mebibytes
+from console.labels import count_of, format_mebibytes
 from provisioning.selectors.costs import SizeOffer, SizeOffers
 
 # With fewer replicas, the loss of one leaves no majority.
@@ -99,7 +99,7 @@ def _ask(question: Question, listed: Sequence[Any], possible: Sequence[Any], cho
 
 
 def _offer_size(size: Any, chosen: Any, offers: SizeOffers) -> Option:
-    title = f"{_count(size.partitions, 'partition')}, {format_mebibytes(size.disk_mib)} of disk"
+    title = f"{count_of(size.partitions, 'partition')}, {format_mebibytes(size.disk_mib)} of disk"
     return Option(
         size.slug,
         title,
@@ -112,11 +112,7 @@ def _offer_size(size: Any, chosen: Any, offers: SizeOffers) -> Option:
 def _title(question: Question, answer: int) -> str:
     if question is MEMORY:
         return format_mebibytes(answer)
-    return _count(answer, "replica" if question is AVAILABILITY else "node")
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+    return count_of(answer, "replica" if question is AVAILABILITY else "node")
 
 
 def _explain_availability(replicas: int) -> str:

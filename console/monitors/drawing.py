@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import pairwise
 
+from console.labels import count_of
 from console.monitors.discovery import END, START, Discovery
 from console.monitors.layout import ARROW_LENGTH, Edge, GraphNode, Point, Route, lay_out
 from console.monitors.text_metrics import NAME_SIZE, NOTE_SIZE, format_wait, measure, shorten, wrap
 from console.workflows.page import Json
-from console.workflows.words import count_of
 
 _COLUMNS = 26
 _PADDING = 12

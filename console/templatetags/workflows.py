@@ -13,7 +13,7 @@ from django.utils import timezone
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
-from console.labels import format_duration
+from console.labels import count_of, format_duration
 from console.times import format_time
 from console.workflows import error_texts, words
 from console.workflows.change_words import word_differences
@@ -22,7 +22,7 @@ from console.workflows.performance.figures import format_span
 from console.workflows.plots import plot_hours
 
 register = template.Library()
-register.filter(words.count_of)
+register.filter(count_of)
 register.filter(words.instance_state)
 register.filter(words.missing_variable)
 register.filter(words.token_mark)

@@ -72,7 +72,7 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
             first_page = reverse("console:clusters")
             if RUN_SAMPLE in request.POST:
                 member = auth.act_in(request, organization.pk)
-                first_page = create_first_cluster(request, member, organization.name)["Location"]
+                first_page = create_first_cluster(request, member, organization.name)
             return redirect(route_through_checkout(actor, first_page))
     invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
     context = {"form": form, "invitations": invitations, "is_first": not selectors.organizations_of(actor)}

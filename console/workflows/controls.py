@@ -13,11 +13,11 @@ from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, InvalidRequest
+from console.labels import count_of
 from console.previews import FIELD, ShownPreview
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.summaries import read_capacity
-from console.workflows.words import count_of
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 from tenants.typed_numbers import WholeNumberField

@@ -7,8 +7,8 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
+from console.labels import count_of
 from console.workflows.page import ViewPage, view_page
-from console.workflows.words import count_of
 from tenants.roles import Permission
 
 

@@ -6,8 +6,8 @@ import json
 from decimal import Decimal
 from typing import Any, NoReturn
 
+from console.labels import count_of
 from console.workflows.page import Json
-from console.workflows.words import count_of
 
 _MAX_SHORT_LENGTH = 60
 

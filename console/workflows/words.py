@@ -95,11 +95,6 @@ _WAITS_BY_ROLE = {
 }
 
 
-def count_of(count: int, noun: str) -> str:
-    """Return "1 job" or "1,200 jobs"."""
-    return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('s') else 's'}"
-
-
 def describe_condition(condition: VariableCondition) -> str:
     """Say how a condition on a variable is read."""
     value = " or ".join(_TYPES.get(kind, "{}").format(condition.value) for kind in condition.types)

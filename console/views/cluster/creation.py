@@ -41,13 +41,15 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
             return render_unusable_time(request, actor, *chosen, error)
     make_form = _prepare_form(actor, backup or point)
     form = make_form(request.POST or None, initial=_read_initial(request))
-    if form.is_valid() and "foresee" not in request.POST:
-        create = as_shown(request, _creation(actor, form, point))
-        if operation := call_service(form, create):
+    previewed = None
+    if form.is_valid():
+        create = _creation(actor, form, point)
+        previewed = show_change(create)
+        if "foresee" not in request.POST and (operation := call_service(form, as_shown(request, create, previewed))):
             if form.cleaned_data["runs_sample"] and may_run_sample(actor) and not (backup or point):
-                return await_sample(request, operation.cluster_id)
+                return redirect(await_sample(request, operation.cluster_id))
             return redirect("console:cluster", operation.cluster_id)
-    context = _show_form(actor, form, make_form, point)
+    context = _show_form(actor, form, make_form, point, previewed)
     quota = context["size_offers"].quota if "size_offers" in context else cluster_quota(actor)
     context |= {"backup": backup, "point": point, "quota": quota, "is_first": not (quota.used or backup or point)}
     return render(request, "console/cluster_new.html", context, status=status_of(form))
@@ -69,25 +71,38 @@ def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
     return render(request, "console/parts/cluster_preview_refresh.html", context)
 
 
-def create_first_cluster(request: HttpRequest, actor: Actor, name: str) -> HttpResponse:
-    """Create a cluster with the form's defaults, and run the sample on it.
+def create_first_cluster(request: HttpRequest, actor: Actor, name: str) -> str:
+    """Create a cluster with the form's defaults, and return the address that runs the sample on it.
 
-    Nobody has seen its preview. So if that has a price, a warning or a refusal, open the form instead.
+    Nobody has seen its preview. So if that has anything to read, such as a price, return the form's address instead.
     """
-    to_form = redirect(reverse("console:cluster_new", query={"organization": actor.organization, "name": name}))
+    form_url = reverse("console:cluster_new", query={"organization": actor.organization, "name": name})
     make_form = _prepare_form(actor, None)
     form = make_form(make_form(initial={"name": name}).read_values())
     if not form.is_valid():
-        return to_form
+        return form_url
     create = _creation(actor, form, None)
     preview = show_change(create)["preview"]
-    if preview is None or preview.warnings or preview.waits_for or (preview.cost and preview.cost.after):
-        return to_form
+    if preview is None or not _is_routine(preview):
+        return form_url
     try:
         operation = create()
     except ControlPlaneError:
-        return to_form
+        return form_url
     return await_sample(request, operation.cluster_id)
+
+
+def _is_routine(preview: services.Preview) -> bool:
+    """Return whether a preview has only what every free creation has. Any other part must be shown to a person."""
+    routine = services.Preview(
+        steps=preview.steps,
+        changes=preview.changes,
+        is_reversible=True,
+        expected_seconds=preview.expected_seconds,
+        how_to_undo=preview.how_to_undo,
+        cost=None if preview.cost and preview.cost.after else preview.cost,
+    )
+    return preview == routine
 
 
 def _prepare_form(actor: Actor, origin: BackupDetail | PointInTime | None) -> partial[ClusterForm]:
@@ -102,12 +117,18 @@ def _read_initial(request: HttpRequest) -> dict[str, Any]:
 
 
 def _show_form(
-    actor: Actor, form: ClusterForm, make_form: partial[ClusterForm], point: PointInTime | None
+    actor: Actor,
+    form: ClusterForm,
+    make_form: partial[ClusterForm],
+    point: PointInTime | None,
+    previewed: dict[str, Any] | None = None,
 ) -> dict[str, Any]:
     """Return the form's context. The preview does not wait for a name, because the name changes nothing in it."""
     values = form.read_values()
     kept = {name: values.get(name) for name in ("name", "stage", "from_backup", "from_cluster", "as_of")}
     context = {"form": form, **show_sizes(actor, form, reverse("console:cluster_new"), **kept)}
+    if previewed:
+        return context | previewed
     if not form.is_bound:
         # A preview takes more statements than all the rest, so the page asks for it after it has loaded.
         return context

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from math import ceil
 from typing import NamedTuple
 
+from console.labels import count_of
 from console.workflows.diagrams.label_layout import LabelLayout
 from console.workflows.diagrams.shapes import Stroke, draw_edge, draw_shape, find_bounds, is_area, is_step
 from console.workflows.diagrams.typesetting import Rectangle, TextLine, measure_text
 from console.workflows.page import Json
 from console.workflows.plots import find_unit
-from console.workflows.words import count_of
 
 _PILE_ROWS = 3
 _MAX_DOTS = 18

@@ -9,10 +9,11 @@ from typing import Any
 from django import forms
 from django.utils import timezone
 
+from console.labels import count_of
 from console.times import UnreadableTime, format_time, parse_time
 from console.workflows.durations import DurationField, write_duration
 from console.workflows.page import Json
-from console.workflows.words import count_of, describe_condition
+from console.workflows.words import describe_condition
 from provisioning.workflows.filters import read_conditions
 from tenants.typed_numbers import describe_misread_fraction
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from console.labels import count_of
 from console.workflows.error_texts import headline
 from console.workflows.page import Json
-from console.workflows.words import count_of, token_mark, token_reason
+from console.workflows.words import token_mark, token_reason
 
 _WIDTH = 560
 _MIN_BAR_WIDTH = 3

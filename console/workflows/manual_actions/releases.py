@@ -7,9 +7,9 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
+from console.labels import count_of
 from console.previews import ShownPreview
 from console.workflows.page import ViewPage, view_page
-from console.workflows.words import count_of
 from tenants.roles import Permission
 
 

@@ -9,7 +9,7 @@ from django.urls import reverse
 from django.views.decorators.http import require_http_methods
 
 from common.errors import ControlPlaneError
-from console.pending_sample import forget_sample, is_sample_pending
+from console.pending_sample import forget_sample, has_waited_too_long, is_sample_pending
 from console.workflows.page import ViewPage, view_page
 from console.workflows.sample_order import find_first_order
 from provisioning import selectors
@@ -33,6 +33,13 @@ def sample(page: ViewPage) -> HttpResponse:
 def _continue_pending(page: ViewPage) -> HttpResponse:
     """Show a new cluster's progress, and add the sample once the cluster runs."""
     cluster = page.cluster
+    overview_url = reverse("console:cluster", args=[cluster.row.pk])
+    if has_waited_too_long(page.request):
+        forget_sample(page.request, cluster.row.pk)
+        messages.warning(
+            page.request, "The sample was not added in time. Choose “Run the sample” once the cluster runs."
+        )
+        return _lead_to(page, overview_url)
     if page.request.method == "GET" or cluster.phase is Phase.CREATING:
         return _show_progress(page)
     try:
@@ -41,7 +48,7 @@ def _continue_pending(page: ViewPage) -> HttpResponse:
         return _show_progress(page)
     except ControlPlaneError as error:
         messages.error(page.request, f"The sample was not added. {error.message}")
-        target = reverse("console:cluster", args=[cluster.row.pk])
+        target = overview_url
     forget_sample(page.request, cluster.row.pk)
     return _lead_to(page, target)
 

@@ -14,6 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.context import reader_zone
+from console.labels import count_of
 from console.previews import PreviewNotShown, ShownPreview
 from console.views.common import status_of
 from console.workflows.instances.business_keys import find_other_spelling, list_names
@@ -31,7 +32,7 @@ from console.workflows.repairs.repair_forms import (
 )
 from console.workflows.repairs.timer_review import TimerReview
 from console.workflows.repairs.variable_review import VariableReview
-from console.workflows.words import STATES, count_of
+from console.workflows.words import STATES
 from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.earlier_releases import check_repair_type

@@ -1,9 +1,14 @@
 """One button leads from a sign-up to a cluster with the sample, and the demo's link signs in once."""
 
+from dataclasses import replace
+from datetime import timedelta
+
 import pytest
 from allauth.account.models import EmailAddress
+from django.utils import timezone
 
 from common import demo_link
+from provisioning import services
 from provisioning.models import Cluster, Region
 from tenants.models import Organization
 from tests.billing.rows import make_price_book
@@ -86,6 +91,37 @@ def test_only_the_session_that_asked_for_the_sample_waits_for_it(browser, alice,
 
     assert 'id="sample-progress"' in session.post(url, headers=HTMX).text
     assert 'id="sample-progress"' not in browser(alice).get(url).text
+
+
+def test_any_unusual_part_of_a_preview_leads_to_the_form(client, monkeypatch):
+    preview = services.preview
+    monkeypatch.setattr(services, "preview", lambda *it, **named: replace(preview(*it, **named), backups_deleted=1))
+
+    response = client.post(sign_up(client), FIRST_CLUSTER)
+
+    assert response.url.startswith(page("cluster_new"))
+
+
+def test_a_creation_that_was_not_confirmed_makes_one_dry_run(browser, alice, form_data, monkeypatch):
+    runs, preview = [], services.preview
+    monkeypatch.setattr(services, "preview", lambda *it, **named: runs.append(it) or preview(*it, **named))
+
+    response = browser(alice).post(page("cluster_new"), form_data)
+
+    assert "you had not seen this preview" in response.text
+    assert len(runs) == 1
+
+
+def test_the_wait_for_the_sample_ends(browser, alice, form_data, monkeypatch):
+    session = browser(alice)
+    url = session.confirm(page("cluster_new"), form_data | {"runs_sample": "on"}).url
+    later = timezone.now() + timedelta(minutes=16)
+    monkeypatch.setattr(timezone, "now", lambda: later)
+
+    overview_url = session.post(url, headers=HTMX)["HX-Redirect"]
+
+    assert "The sample was not added in time." in text_of(session, overview_url)
+    assert 'id="sample-progress"' not in session.get(url).text
 
 
 @pytest.fixture
