@@ -68,11 +68,9 @@ class Navigation:
 
     def tabs(self) -> list[Link]:
         """Return the first row."""
-        current, folds = self.find_current(), self.cluster is not None
+        current = self.find_current()
         return [
-            Link(
-                tab.title, self.url(pages[0]), current in tab.pages, folds and not tab.is_on_phone, self._count_url(tab)
-            )
+            Link(tab.title, self.url(pages[0]), current in tab.pages, count_url=self._count_url(tab))
             for tab in self.table
             if (pages := self.offered_pages(tab))
         ]
@@ -110,13 +108,7 @@ def page_tabs(request: HttpRequest, actor: Actor, cluster: ClusterDetail | None)
         shown, owner = Navigation(CLUSTER_TABS, request, actor, cluster), "the cluster"
     elif shown.find_current() is None:
         shown, owner = Navigation(ORGANIZATION_TABS, request, actor), "the organization"
-    tabs = shown.tabs()
-    return {
-        "label": f"Pages of {owner}",
-        "tabs": tabs,
-        "folded_tabs": [tab for tab in tabs if tab.is_folded],
-        "tab_pages": shown.second_row(),
-    }
+    return {"label": f"Pages of {owner}", "tabs": shown.tabs(), "tab_pages": shown.second_row()}
 
 
 def organization_url(actor: Actor, page: str) -> str:

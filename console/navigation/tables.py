@@ -34,12 +34,15 @@ class NavPage:
 
 @dataclass(frozen=True, slots=True)
 class NavTab:
-    """A tab, which opens the first page that the reader may see. `count` is a key of `workflows.counts.COUNTS`."""
+    """A tab, which opens the first page that the reader may see. `count` is a key of `workflows.counts.COUNTS`.
+
+    The finder knows each of its pages by the tab's title and `keywords`.
+    """
 
     title: str
     pages: tuple[NavPage, ...]
     count: str = ""
-    is_on_phone: bool = False
+    keywords: str = ""
 
 
 def _has_password(request: HttpRequest) -> bool:
@@ -54,6 +57,37 @@ def _has_second_factors(_request: HttpRequest) -> bool:
 _READ, _CLUSTERS, _BILLING = Permission.WORKFLOWS_READ, Permission.CLUSTERS_READ, Permission.BILLING_READ
 _CONNECT, _INTEGRATIONS, _SIZE = "Connect and credentials", "Integrations", "Size and release"
 
+_PROCESSES = (
+    NavPage("Overview", "cluster", _CLUSTERS),
+    NavPage(
+        "All processes",
+        "view_processes",
+        _READ,
+        also=("view_process", "view_performance", "view_sample", "view_pause", "view_resume", "view_cancel"),
+        finder="Processes",
+        keywords="models bpmn performance duration bottleneck",
+    ),
+    NavPage(
+        "Instances",
+        "view_instances",
+        _READ,
+        also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
+    ),
+    NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), section="Decisions", keywords="models dmn"),
+    NavPage(
+        "Decision results",
+        "view_decision_results",
+        _READ,
+        also=("view_decision_result",),
+        section="Decisions",
+        keywords="instances",
+    ),
+    NavPage("Forms", "view_forms", _READ, also=("view_form",), keywords="models"),
+    NavPage(
+        "Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="models editor modeler modeller"
+    ),
+    NavPage("Monitors", "view_monitors", _READ, also=("view_monitor",)),
+)
 _PROBLEMS = (
     NavPage(
         "Open",
@@ -64,42 +98,6 @@ _PROBLEMS = (
         keywords="attention incident incidents stalls stuck",
     ),
     NavPage("Alert history", "view_alert_history", _READ, keywords="alerts"),
-    NavPage("Batch operations", "view_repairs", _READ, also=("view_repair",), keywords="repair repairs"),
-)
-_MODELS = (
-    NavPage(
-        "Processes",
-        "view_processes",
-        _READ,
-        also=("view_process", "view_performance", "view_sample", "view_pause", "view_resume", "view_cancel"),
-        keywords="bpmn performance duration bottleneck",
-    ),
-    NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), keywords="dmn"),
-    NavPage("Forms", "view_forms", _READ, also=("view_form",)),
-    NavPage(
-        "Deployments",
-        "view_deployments",
-        _READ,
-        also=("view_deploy", "view_resource"),
-        keywords="upload versions migration report",
-    ),
-    NavPage("Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="editor modeler modeller"),
-    NavPage("Cluster variables", "view_cluster_variables", Permission.VARIABLES_READ, also=("view_cluster_variable",)),
-    NavPage("Change log", "view_changes", _READ, also=("view_change",), keywords="changes undo revert rollback"),
-)
-_INSTANCES = (
-    NavPage(
-        "All",
-        "view_instances",
-        _READ,
-        also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
-        finder="Instances",
-    ),
-    NavPage("Jobs and workers", "view_jobs", _READ, also=("view_job",), keywords="rate limit concurrency"),
-    NavPage("Messages", "view_messages", _READ, also=("view_delete_messages", "view_publish"), section="Messages"),
-    NavPage("Subscriptions", "view_subscriptions", _READ, section="Messages", keywords="signals"),
-    NavPage("Timers", "view_timers", _READ),
-    NavPage("Decision results", "view_decision_results", _READ, also=("view_decision_result",)),
 )
 _TASKS = (
     NavPage("Mine", "view_tasks", Permission.TASKS_WORK, also=("view_task",), finder="Tasks"),
@@ -115,11 +113,79 @@ _TASKS = (
         for name, title in (("groups", "My groups’"), ("unassigned", "Unassigned"), ("all", "All"), ("done", "Done"))
     ),
 )
-_MONITORS = (
-    NavPage("Monitors", "view_monitors", _READ, also=("view_monitor",)),
-    NavPage("Received events", "view_received_events", _READ),
+_CLUSTER_ACTIVITY = (
+    NavPage(
+        "Change log",
+        "view_changes",
+        _READ,
+        also=("view_change",),
+        section="Changes",
+        keywords="models changes undo revert rollback",
+    ),
+    NavPage(
+        "Deployments",
+        "view_deployments",
+        _READ,
+        also=("view_deploy", "view_resource"),
+        section="Changes",
+        keywords="models upload versions migration report",
+    ),
+    NavPage(
+        "Batch operations",
+        "view_repairs",
+        _READ,
+        also=("view_repair",),
+        section="Changes",
+        keywords="problems repair repairs",
+    ),
+    NavPage("Operations", "cluster_operations", _CLUSTERS, section="Changes", keywords="manage"),
+    NavPage(
+        "Jobs and workers",
+        "view_jobs",
+        _READ,
+        also=("view_job",),
+        section="Waiting",
+        keywords="instances rate limit concurrency",
+    ),
+    NavPage("Timers", "view_timers", _READ, section="Waiting", keywords="instances"),
+    NavPage("Subscriptions", "view_subscriptions", _READ, section="Waiting", keywords="instances signals"),
+    NavPage(
+        "Messages",
+        "view_messages",
+        _READ,
+        also=("view_delete_messages", "view_publish"),
+        section="Received",
+        keywords="instances",
+    ),
+    NavPage("Received events", "view_received_events", _READ, section="Received", keywords="monitors"),
+    NavPage("Speed and load", "view_load", _READ, keywords="manage slow bottleneck latency cpu"),
 )
-_MANAGE = (
+_CLUSTER_SETTINGS = (
+    NavPage(
+        "Settings",
+        "cluster_settings",
+        OperationKind.UPDATE,
+        also=("cluster_maintenance", "maintenance", "cluster_sleep", "cluster_suspension"),
+        section="General",
+        keywords="maintenance rename",
+    ),
+    NavPage("Retention and erasure", "view_retention", _READ, also=("view_erasure",), section="General"),
+    NavPage(
+        _SIZE,
+        "cluster_size",
+        _CLUSTERS,
+        also=(
+            "cluster_resize",
+            "cluster_expand-disk",
+            "cluster_growth",
+            "cluster_upgrade",
+            "cluster_downgrade",
+            "cluster_move",
+        ),
+        section=_SIZE,
+        keywords="resize upgrade region expand disk automatic growth autoscaling",
+    ),
+    NavPage("Memory and limits", "view_limits", _READ, also=("view_documents",), section=_SIZE),
     NavPage("Connect", "cluster_connect", _CLUSTERS, section=_CONNECT),
     NavPage("Credentials", "credentials", Permission.CREDENTIALS_READ, also=("credential", "secret"), section=_CONNECT),
     NavPage("Sender keys", "view_sender_keys", _READ, also=("view_sender_key",), section=_CONNECT),
@@ -139,47 +205,25 @@ _MANAGE = (
     ),
     NavPage("Connectors and secrets", "view_connectors", _READ, also=("view_connector",), section=_INTEGRATIONS),
     NavPage(
+        "Cluster variables",
+        "view_cluster_variables",
+        Permission.VARIABLES_READ,
+        also=("view_cluster_variable",),
+        keywords="models",
+    ),
+    NavPage(
         "Backups",
         "cluster_backups",
         _CLUSTERS,
         also=("backup", "cluster_schedule", "cluster_archive", "point_in_time", "time_restore"),
     ),
-    NavPage(
-        _SIZE,
-        "cluster_size",
-        _CLUSTERS,
-        also=(
-            "cluster_resize",
-            "cluster_expand-disk",
-            "cluster_growth",
-            "cluster_upgrade",
-            "cluster_downgrade",
-            "cluster_move",
-        ),
-        section=_SIZE,
-        keywords="resize upgrade region expand disk automatic growth autoscaling",
-    ),
-    NavPage("Speed and load", "view_load", _READ, section=_SIZE, keywords="slow bottleneck latency cpu"),
-    NavPage("Memory and limits", "view_limits", _READ, also=("view_documents",), section=_SIZE),
-    NavPage("Operations", "cluster_operations", _CLUSTERS),
-    NavPage(
-        "Settings",
-        "cluster_settings",
-        OperationKind.UPDATE,
-        also=("cluster_maintenance", "maintenance", "cluster_sleep", "cluster_suspension"),
-        section="General",
-        keywords="maintenance rename",
-    ),
-    NavPage("Retention and erasure", "view_retention", _READ, also=("view_erasure",), section="General"),
 )
 CLUSTER_TABS = (
-    NavTab("Overview", (NavPage("Overview", "cluster", _CLUSTERS),), is_on_phone=True),
-    NavTab("Problems", _PROBLEMS, count="problems", is_on_phone=True),
-    NavTab("Models", _MODELS),
-    NavTab("Instances", _INSTANCES),
-    NavTab("Tasks", _TASKS, count="tasks", is_on_phone=True),
-    NavTab("Monitors", _MONITORS),
-    NavTab("Manage", _MANAGE),
+    NavTab("Processes", _PROCESSES),
+    NavTab("Problems", _PROBLEMS, count="problems"),
+    NavTab("Tasks", _TASKS, count="tasks"),
+    NavTab("Activity", _CLUSTER_ACTIVITY),
+    NavTab("Settings", _CLUSTER_SETTINGS, keywords="manage"),
 )
 
 _FLEET = (
@@ -190,6 +234,7 @@ _MONEY = (
     NavPage("Usage", "usage", _BILLING, keywords="cost costs"),
     NavPage("Invoices", "invoices", _BILLING, also=("invoice",)),
     NavPage("Budget", "budget", _BILLING),
+    NavPage("Plan", "plan", Permission.ORGANIZATION_READ, keywords="settings limits terms subscription"),
     NavPage("Prices", "billing_prices", _BILLING, keywords="coupon coupons"),
     NavPage("Billing details", "billing_details", _BILLING, section="Details and payment", keywords="vat"),
     NavPage("Payment", "billing_payment", _BILLING, also=("billing_",), section="Details and payment"),
@@ -212,11 +257,10 @@ _ACCESS = (
 _ACTIVITY = (
     NavPage("Audit", "audit", Permission.AUDIT_READ),
     NavPage("Operations", "operations", _CLUSTERS, also=("operation",)),
-    NavPage("Webhooks", "webhooks", Permission.WEBHOOKS_READ, also=("webhook",)),
 )
 _SETTINGS = (
     NavPage("Settings", "organization", Permission.ORGANIZATION_READ, keywords="support"),
-    NavPage("Plan", "plan", Permission.ORGANIZATION_READ, keywords="limits terms subscription"),
+    NavPage("Webhooks", "webhooks", Permission.WEBHOOKS_READ, also=("webhook",), keywords="activity"),
 )
 ORGANIZATION_TABS = (
     NavTab("Clusters", _FLEET),

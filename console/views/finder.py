@@ -230,7 +230,7 @@ def _pages(navigation: Navigation, place: str) -> Iterator[FinderEntry]:
         for page in navigation.offered_pages(tab):
             # The cluster's own entry leads to its overview, and a query only filters a page.
             if page.url_name != "cluster" and not page.query:
-                keywords = f"{tab.title} {page.keywords}"
+                keywords = f"{tab.title} {tab.keywords} {page.keywords}"
                 yield FinderEntry(page.finder or page.title, place, navigation.url(page), keywords=keywords)
 
 

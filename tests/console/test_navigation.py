@@ -6,8 +6,9 @@ from html import unescape
 import pytest
 from django.urls import reverse
 
-from console.navigation.tables import CLUSTER_TABS
+from console.navigation.tables import CLUSTER_TABS, ORGANIZATION_TABS
 from console.urls import urlpatterns
+from embedded.setup import CHECKOUT
 from provisioning import selectors
 from provisioning.backends.engine.view import ViewClient
 from tenants.roles import Role
@@ -18,7 +19,7 @@ from tests.provisioning.rows import make_healthy
 
 def rows_in(html):
     """Return each row's links as address, mark of the current one, and title. A menu has no address."""
-    rows = re.findall(r'<nav class="(?:tabs|tab-pages)".*?(?:</nav>|<details class="menu right")', html, re.DOTALL)
+    rows = re.findall(r'<nav class="(?:tabs|tab-pages)".*?</nav>', html, re.DOTALL)
     assert len(rows) <= 2
     return [re.findall(r'(?:href="([^"]+)"|<summary)( aria-current="\w+")?>([^<]*\w)', row) for row in rows]
 
@@ -26,14 +27,15 @@ def rows_in(html):
 def test_each_page_marks_its_place_in_every_row(browser, alice, orders):
     session, cluster_id = browser(alice), orders.row.pk
     places = {
-        page("cluster", cluster_id): "Overview",
+        page("cluster", cluster_id): "Processes > Overview",
         page("view_alert_history", cluster_id): "Problems > Alert history",
-        page("view_instance", cluster_id, 1): "Instances > All",
-        page("view_webhook_new", cluster_id): "Manage > Integrations > Alert channels",
-        page("credentials", cluster_id): "Manage > Connect and credentials > Credentials",
-        page("cluster_operations", cluster_id): "Manage > Operations",
+        page("view_instance", cluster_id, 1): "Processes > Instances",
+        page("view_webhook_new", cluster_id): "Settings > Integrations > Alert channels",
+        page("credentials", cluster_id): "Settings > Connect and credentials > Credentials",
+        page("cluster_operations", cluster_id): "Activity > Changes > Operations",
         page("backups"): "Clusters > Backups",
         page("invoices"): "Billing > Invoices",
+        page("plan"): "Billing > Plan",
         page("operation", orders.current_operation_id): "Activity > Operations",
         page("account_close"): "Your data",
         reverse("usersessions_list"): "Security > Sessions",
@@ -49,6 +51,29 @@ def test_every_page_of_the_view_has_a_tab():
     without_tab += ("view_summary", "view_capacity", "view_saved_views")
     names = [it.name for it in urlpatterns if it.name.startswith("view_")]
     assert [name for name in names if not name.startswith(starts + without_tab)] == []
+
+
+@pytest.mark.parametrize(
+    ("query", "name"),
+    [("manage backups", "cluster_backups"), ("models change log", "view_changes"), ("instances timers", "view_timers")],
+)
+def test_the_finder_knows_a_page_by_its_former_tab(browser, alice, orders, query, name):
+    found = browser(alice).get(page("find"), {"q": query}, headers={"HX-Request": "true"})
+    assert f'href="{page(name, orders.row.pk)}"' in found.text
+
+
+def test_the_manual_names_the_ways_that_the_tabs_have():
+    pages = [(tab.title, it.section, it.title) for tab in (*CLUSTER_TABS, *ORGANIZATION_TABS) for it in tab.pages]
+    ways = {tuple(filter(None, it)) for it in pages} | {(tab, section) for tab, section, _ in pages}
+    titles = {title for way in ways for title in way[1:]}
+    wrong = []
+    for folder in ("start", "build", "run", "integrate", "billing"):
+        for file in (CHECKOUT / "docs" / folder).glob("*.md"):
+            for text in re.findall(r"\*[^*]+\*(?: > \*[^*]+\*)+", " ".join(file.read_text().split())):
+                way = tuple(text.strip("*").split("* > *"))
+                if way[-1] in titles and way not in ways:
+                    wrong.append(f"{file.name}: {text}")
+    assert wrong == []
 
 
 @pytest.mark.product

@@ -162,7 +162,7 @@ class BrowserUser:
 
     def create_credential(self, name: str) -> str:
         """Create a credential from the cluster page and return its environment file."""
-        self.page.locator("nav.tabs").get_by_role("link", name="Manage", exact=True).click()
+        self.page.locator("nav.tabs").get_by_role("link", name="Settings", exact=True).click()
         pages = self.page.locator("nav.tab-pages")
         pages.get_by_text("Connect and credentials").click()
         pages.get_by_role("link", name="Credentials", exact=True).click()

@@ -50,7 +50,7 @@ _BY_MESSAGE: Final = (
     (
         "no_retries",
         "^The cluster has no secret ",
-        "Add the secret under Manage, Integrations, Connectors and secrets, and retry.",
+        "Add the secret under Settings, Integrations, Connectors and secrets, and retry.",
     ),
     (
         "no_retries",
