@@ -44,7 +44,7 @@ TOPICS = {
     "docs/run/changing-a-cluster.md#maintenance-windows": ("cluster_maintenance", "maintenance"),
     "docs/build/camunda7.md#check-your-models": ("view_deploy_report",),
     "docs/build/camunda7.md#check-your-calls": ("view_deploy_calls",),
-    "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
+    "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource", "view_process_versions"),
     "docs/run/models.md#editing": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (
         "view_start",
@@ -64,7 +64,7 @@ TOPICS = {
     "docs/run/working-on-tasks.md": ("view_task", "tasks"),
     "docs/run/view.md": ("view_",),
     "docs/run/view.md#decisions": ("view_decision",),
-    "docs/run/view.md#what-is-stuck": ("view_attention",),
+    "docs/run/view.md#what-is-stuck": ("view_attention", "view_process_problems"),
     "docs/start/tutorial.md": ("cluster_new", "organization_new"),
 }
 

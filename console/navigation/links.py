@@ -13,13 +13,15 @@ from console.navigation.tables import ACCOUNT_TABS, CLUSTER_TABS, ORGANIZATION_T
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
+from tenants.roles import Permission
 
 
 @dataclass(frozen=True, slots=True)
 class Link:
     """A link in the tabs or in a menu. On a phone, a tab that `is_folded` moves into the menu “More”.
 
-    A link with several `pages` is shown as a menu of these.
+    A link with several `pages` is shown as a menu of these. Under the name `memory`, the browser may keep a process's
+    address, which the link then opens instead.
     """
 
     title: str
@@ -27,6 +29,7 @@ class Link:
     is_current: bool = False
     is_folded: bool = False
     count_url: str = ""
+    memory: str = ""
     pages: tuple[Link, ...] = ()
 
 
@@ -70,7 +73,13 @@ class Navigation:
         """Return the first row."""
         current = self.find_current()
         return [
-            Link(tab.title, self.url(pages[0]), current in tab.pages, count_url=self._count_url(tab))
+            Link(
+                tab.title,
+                self.url(pages[0]),
+                current in tab.pages,
+                count_url=self._count_url(tab),
+                memory=self._memory(tab),
+            )
             for tab in self.table
             if (pages := self.offered_pages(tab))
         ]
@@ -94,6 +103,14 @@ class Navigation:
         if callable(page.needs):
             return page.needs(self.request)
         return page.needs is None or page.needs in self.actor.permissions
+
+    def _memory(self, tab: NavTab) -> str:
+        # Only the overview says why a cluster does not answer.
+        if not (tab.opens_last_process and self.cluster and self.cluster.is_answering):
+            return ""
+        if Permission.WORKFLOWS_READ not in self.actor.permissions:
+            return ""
+        return f"process:{self.request.user.pk}:{self.cluster.row.pk}"
 
     def _count_url(self, tab: NavTab) -> str:
         if not (tab.count and self.cluster and self.cluster.is_answering):

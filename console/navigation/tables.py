@@ -43,6 +43,7 @@ class NavTab:
     pages: tuple[NavPage, ...]
     count: str = ""
     keywords: str = ""
+    opens_last_process: bool = False
 
 
 def _has_password(request: HttpRequest) -> bool:
@@ -219,7 +220,7 @@ _CLUSTER_SETTINGS = (
     ),
 )
 CLUSTER_TABS = (
-    NavTab("Processes", _PROCESSES),
+    NavTab("Processes", _PROCESSES, opens_last_process=True),
     NavTab("Problems", _PROBLEMS, count="problems"),
     NavTab("Tasks", _TASKS, count="tasks"),
     NavTab("Activity", _CLUSTER_ACTIVITY),

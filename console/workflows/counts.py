@@ -1,4 +1,4 @@
-"""The numbers on a cluster's tabs. A page loads them later, and so never waits for them."""
+"""The numbers on the tabs of a cluster and of a process. A page loads them later, and so never waits for them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ def _counter(permission: Permission, mark: str, ask: Callable[[ViewPage], Json])
     return count
 
 
+def _list_problems(page: ViewPage) -> Json:
+    return page.query("stalls", process=page.request.GET.get("process"))
+
+
 COUNTS = {
-    "problems": _counter(Permission.WORKFLOWS_READ, "waits", lambda page: page.query("stalls")),
+    "problems": _counter(Permission.WORKFLOWS_READ, "waits", _list_problems),
     "tasks": _counter(Permission.TASKS_WORK, "moves", lambda page: list_waiting(page, 1)),
 }

@@ -116,13 +116,26 @@
     if (tab.pathname === location.pathname && !location.search) history.replaceState(null, "", tab.href + location.hash);
   }
 
+  // “Processes” opens the process last visited. Its ID is workflow state, so only the browser keeps it.
+  const processesTab = document.querySelector("[data-memory]");
+  if (processesTab) {
+    const { memory } = processesTab.dataset;
+    const shown = document.querySelector("[data-process]")?.dataset.process;
+    if (shown) localStorage.setItem(memory, shown);
+    // Its own address shows no process, so it is gone.
+    else if (localStorage.getItem(memory) === location.pathname) localStorage.removeItem(memory);
+    processesTab.href = localStorage.getItem(memory) ?? processesTab.href;
+  }
+
   // The tab may hold keys that decode variables. They must not outlast a sign-out.
   // What a member has typed into a task's form outlasts only a session that has ended by itself.
   if (!document.getElementById("account-menu")) {
     for (const name of Object.keys(sessionStorage)) if (!name.startsWith("typed:")) sessionStorage.removeItem(name);
   }
   document.addEventListener("submit", ({ target }) => {
-    if (target.matches("[action$='/logout/']")) sessionStorage.clear();
+    if (!target.matches("[action$='/logout/']")) return;
+    sessionStorage.clear();
+    for (const name of Object.keys(localStorage)) if (name.startsWith("process:")) localStorage.removeItem(name);
   });
 
   // A second request would replace the answer to the first with an error, or charge an amount twice.

@@ -65,6 +65,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 
     diagram = read_diagram(page, shown["definition_key"])
     context: Json = {
+        "home": shown,
         "process": shown,
         "diagram": diagram,
         "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),

@@ -23,6 +23,8 @@ from provisioning.domain.releases import Feature
 from tenants.roles import Permission
 
 _SUFFIXES = {"process": ".bpmn", "dmn": ".dmn", "form": ".form"}
+# As many as one page of the change log has.
+_VERSIONS_WITH_AUTHORS = 50
 _MAX_NAME_LENGTH = 200
 
 
@@ -34,6 +36,22 @@ def deployment_list(page: ViewPage) -> HttpResponse:
     found = page.query_part("resources", **wanted, cursor=page.request.GET.get("cursor"))
     versions = found["items"] if page.shown_list else _add_deployments(page, found["items"])
     return page.render_list("models/deployments", {"wanted": wanted, "found": found | {"items": versions}}, found)
+
+
+@require_GET
+@view_page()
+def process_versions(page: ViewPage, process_id: str) -> HttpResponse:
+    """List one process's versions, the newest first."""
+    process = page.query("processes", process_id)
+    versions = [it | {"resource_key": it["definition_key"]} for it in process["versions"]]
+    versions.sort(key=lambda it: it["version"], reverse=True)
+    for version in versions[1:]:
+        if version["open_count"]:
+            key = version["definition_key"]
+            version["migrate_url"] = page.url("repair_new", "migrate", process=process_id, definition=key)
+    if not page.shown_list:
+        versions[:_VERSIONS_WITH_AUTHORS] = _add_deployments(page, versions[:_VERSIONS_WITH_AUTHORS])
+    return page.render_list("home/versions", {"home": process, "versions": versions}, process["versions"])
 
 
 def _add_deployments(page: ViewPage, versions: list[Json]) -> list[Json]:

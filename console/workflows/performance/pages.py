@@ -83,6 +83,7 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
         step["url"] = page.url("instances", **of_process, element=step["element_id"], sort="longest")
     target_ms = answer["settings"]["target_ms"]
     context = {
+        "home": answer,
         "performance": answer,
         "summary": answer["summary"],
         "is_jammed": figures.is_jammed(answer["summary"]),
