@@ -9,6 +9,7 @@ from django.views.decorators.http import require_GET
 
 from console.samples import EVENT_REQUEST
 from console.workflows.page import ViewPage, view_page
+from console.workflows.search import Filter, read_search
 from console.workflows.values import present_value
 from provisioning.errors import NoView
 from tenants.roles import Permission
@@ -23,8 +24,14 @@ def received_events(page: ViewPage) -> HttpResponse:
     except NoView as error:
         return page.render("monitors/events", {"problem": error.message})
     # A subject is usually a business key.
-    filters = ("type", "source", *(["subject"] if Permission.VARIABLES_READ in page.actor.permissions else []))
-    wanted = {name: page.request.GET.get(name, "").strip() for name in filters}
+    may_see_subjects = Permission.VARIABLES_READ in page.actor.permissions
+    filters = [
+        *([Filter("subject", "subject", example="A-1003")] if may_see_subjects else []),
+        Filter("type", "type", {it: it for it in sorted(it["type"] for it in types)}),
+        Filter("source", "source", {it: it for it in sorted(it["source"] for it in types)}),
+    ]
+    search = read_search(page, filters, "Subject, or type: and a type" if may_see_subjects else "Type")
+    wanted = {name: value.strip() for name, value in search.values.items()}
     found = page.query_part("events", **wanted, cursor=page.request.GET.get("cursor"))
     for event in found["items"]:
         if event.get("data") is not None:
@@ -33,7 +40,7 @@ def received_events(page: ViewPage) -> HttpResponse:
         "found": found,
         "wanted": wanted,
         "types": sorted({it["type"] for it in types}),
-        "sources": sorted({it["source"] for it in types}),
+        "search": search,
         "event_request": EVENT_REQUEST,
     }
     return page.render_list("monitors/events", context, found)

@@ -92,12 +92,6 @@ def csv_url(cluster_id: UUID, wanted: dict[str, Any], columns: Iterable[tuple[st
     return reverse("console:view_instances_csv", args=[cluster_id], query=wanted | {"column": list(dict(columns))})
 
 
-@register.simple_tag
-def state_choices(kind: str) -> list[tuple[str, str]]:
-    """Return the states of a kind with their words."""
-    return [(state, word) for state, (_, word) in words.STATES[kind].items()]
-
-
 @register.simple_tag(takes_context=True)
 def clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
     """Render a time briefly in the reader's zone: the date only if it is not today. The tooltip has all of it."""

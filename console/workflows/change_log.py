@@ -15,6 +15,7 @@ from console.previews import ShownPreview, read_shown_id
 from console.workflows.change_words import KIND_LABELS, add_words
 from console.workflows.modelling.deployments import draw_files, render_deployed
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.search import Filter, read_search
 from provisioning.workflows.contract import max_length
 from provisioning.workflows.undo import list_needed, undo_change
 from tenants.roles import Permission
@@ -40,11 +41,16 @@ SETTING_PAGES = {
 @view_page()
 def change_list(page: ViewPage) -> HttpResponse:
     """List the changes, the newest first."""
-    wanted = {it: page.request.GET.get(it, "") for it in ("kind", "name", "changed_by")}
-    found = page.query_part("changes", **wanted, cursor=page.request.GET.get("cursor"))
+    filters = [
+        Filter("name", "name", example="orders"),
+        Filter("kind", "kind", dict(sorted(KIND_LABELS.items(), key=lambda it: it[1]))),
+        Filter("author", "changed_by", is_available=False),
+    ]
+    search = read_search(page, filters, "Name, id or note")
+    found = page.query_part("changes", **search.values, cursor=page.request.GET.get("cursor"))
     add_words(page, found["items"])
-    kinds = sorted(KIND_LABELS.items(), key=lambda it: it[1])
-    return page.render_list("changes/list", {"wanted": wanted, "found": found, "kinds": kinds}, found)
+    search.labels["changed_by"] = found["items"][0]["author"] if found["items"] else "one author"
+    return page.render_list("changes/list", {"search": search, "wanted": search.values, "found": found}, found)
 
 
 @require_GET

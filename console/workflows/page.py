@@ -36,6 +36,14 @@ Json: TypeAlias = dict[str, Any]
 _View: TypeAlias = Callable[..., HttpResponse]
 
 
+class Redirect(Exception):
+    """Ends a view by leading to another address."""
+
+    def __init__(self, url: str) -> None:
+        super().__init__()
+        self.url = url
+
+
 @dataclass
 class ViewPage:
     """One request for a page. `freshness` is what the view has said of itself in its first answer."""
@@ -193,6 +201,8 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
             actor.require(permission)
             try:
                 return _keep_in_dialog(page, view(page, **arguments))
+            except Redirect as redirect:
+                return HttpResponseRedirect(redirect.url)
             except ControlPlaneError as error:
                 if page.shown_list:
                     return HttpResponse(status=HTTPStatus.NO_CONTENT)

@@ -6,7 +6,8 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from console.workflows.page import Json, ViewPage, view_page
-from console.workflows.stall_groups import present_stalls
+from console.workflows.search import Filter, error_filter, read_search
+from console.workflows.stall_groups import group_stalls, list_choices
 from tenants.roles import Permission
 
 
@@ -28,13 +29,30 @@ def _list_problems(page: ViewPage, template: str, process: Json | None) -> HttpR
     stalls = page.query("stalls")
     add_links(page, stalls["items"])
     _add_callers(page, stalls["items"])
-    wanted = {name: page.request.GET.get(name, "") for name in ("process", "element", "message", "reason", "search")}
-    if process:
-        wanted["process"] = process["process_id"]
-    filters = {name: wanted[name] for name in ("process", "element", "message")}
-    incidents = page.query_part("incidents", **filters, cursor=page.request.GET.get("cursor"))
-    context = {"home": process, "stalls": stalls, "incidents": incidents, **present_stalls(stalls["items"], wanted)}
-    return page.render_list(template, context, stalls, incidents)
+    processes, steps, reasons = list_choices(stalls["items"], process)
+    filters = [
+        Filter("words", "search", example="invoice"),
+        *([] if process else [Filter("process", "process", processes, example="PROCESS_ID")]),
+        Filter("step", "element", steps, example="ELEMENT_ID"),
+        Filter("kind", "reason", reasons),
+        error_filter(page),
+    ]
+    search = read_search(page, filters, "Step or cause, or a filter such as kind:incident")
+    wanted = search.values | ({"process": process["process_id"]} if process else {})
+    incidents = None
+    # The view cannot search incidents for words, and an unfiltered table would contradict the chips.
+    if not wanted["search"] and wanted["reason"] in ("", "incident"):
+        given = {name: wanted[name] for name in ("process", "element", "message")}
+        incidents = page.query_part("incidents", **given, cursor=page.request.GET.get("cursor"))
+    context = {
+        "home": process,
+        "search": search,
+        "is_filtered": any(search.values.values()),
+        "stalls": stalls,
+        "groups": group_stalls(stalls["items"], wanted),
+        "incidents": incidents,
+    }
+    return page.render_list(template, context, context["groups"], incidents)
 
 
 def _add_callers(page: ViewPage, stalls: list[Json]) -> None:

@@ -14,31 +14,29 @@ _SEARCHED = ("summary", "explanation", "element_name", "process_name")
 _OF_THE_CLUSTER = ("node_down", "shortage", "lagging_view")
 
 
-def present_stalls(stalls: list[Json], wanted: Mapping[str, str]) -> Json:
-    """Return the groups of the stalls that match a filter, and the filter's choices."""
+def list_choices(stalls: list[Json], process: Json | None) -> tuple[dict[str, str], dict[str, str], dict[str, str]]:
+    """Return the names of the processes, of the steps and of the reasons by which these stalls can be filtered."""
     processes = {it: name for stall in stalls for it, name in stall["callers"]}
-    reasons = {it["reason"] for it in stalls}
-    # A chosen value stays available after its last problem has ended.
-    if wanted["process"]:
-        processes.setdefault(wanted["process"], wanted["process"])
-    if wanted["reason"]:
-        reasons.add(wanted["reason"])
     processes |= {it["process_id"]: it["process_name"] for it in stalls if it["process_id"]}
-    return {
-        "groups": _group_by_step([it for it in stalls if _matches(it, wanted)]),
-        "processes": [{"process_id": it, "name": name} for it, name in sorted(processes.items())],
-        "reasons": [(it, _LABELS.get(it, it)) for it in sorted(reasons)],
-        "wanted": wanted,
-        "is_filtered": any(wanted.values()),
-    }
+    own = [it for it in stalls if process is None or it["process_id"] == process["process_id"]]
+    steps = {it["element_id"]: it["element_name"] for it in own if it["element_id"] and it["element_name"]}
+    return dict(sorted(processes.items())), steps, _LABELS
+
+
+def group_stalls(stalls: list[Json], wanted: Mapping[str, str]) -> list[list[Json]]:
+    """Return the stalls that match a filter, grouped by their step, the weightiest first."""
+    return _group_by_step([it for it in stalls if _matches(it, wanted)])
 
 
 def _matches(stall: Json, wanted: Mapping[str, str]) -> bool:
     text = " ".join(stall[name] or "" for name in _SEARCHED)
+    error = f"{stall['summary']} {stall['explanation']}" if stall["reason"] == "incident" else ""
     return (
         wanted["process"] in ("", stall["process_id"], *dict(stall["callers"]))
+        and wanted["element"] in ("", stall["element_id"])
         and wanted["reason"] in ("", stall["reason"])
         and fold(wanted["search"].strip()) in fold(text)
+        and fold(wanted["message"]) in fold(error)
     )
 
 

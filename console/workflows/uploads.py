@@ -9,6 +9,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from console.labels import count_of
 from console.workflows.page import ViewPage, view_page
+from console.workflows.search import Filter, read_search
 from tenants.roles import Permission
 
 
@@ -16,9 +17,10 @@ from tenants.roles import Permission
 @view_page(Permission.VARIABLES_READ)
 def document_list(page: ViewPage) -> HttpResponse:
     """List the documents, the largest first."""
-    wanted = {it: page.request.GET.get(it, "") for it in ("name", "instance")}
-    found = page.query_part("documents", **wanted, cursor=page.request.GET.get("cursor"))
-    return page.render_list("documents", {"wanted": wanted, "found": found}, found)
+    filters = [Filter("name", "name", example="invoice.pdf"), Filter("instance", "instance", example="INSTANCE_KEY")]
+    search = read_search(page, filters, "File name or id")
+    found = page.query_part("documents", **search.values, cursor=page.request.GET.get("cursor"))
+    return page.render_list("documents", {"search": search, "wanted": search.values, "found": found}, found)
 
 
 @require_http_methods(["GET", "POST"])

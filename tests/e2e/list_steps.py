@@ -5,6 +5,12 @@ from playwright.sync_api import expect
 from tests.views import MODEL
 
 
+def add_chips(page, text):
+    with page.expect_navigation():
+        page.get_by_label("Search or filter").fill(text)
+        page.keyboard.press("Enter")
+
+
 def stay_in_a_saved_view(ada, checker):
     page = ada.page
     key = ada.deploy(MODEL.format(process_id="parcels", revision=1))

@@ -25,7 +25,7 @@ def work_on_task(view, customer, cluster_id, shop, text):
     view.expect(400, "GET", "tasks?list={request_text}")
     view.expect(400, "POST", f"{task}/assignment", {"assignee": text})
     view.expect(200, "POST", f"{task}/release", {"expected_assignee": text})
-    for path in ("tasks", "tasks/waiting", "tasks?list=all", f"{task}/change"):
+    for path in ("tasks", "tasks/waiting", "tasks?list=all", f"tasks?add={quote(text)}", f"{task}/change"):
         assert text in customer.page(pages + path)
     customer.page(f"{pages}counts/tasks")
     assert view.submit(f"{task}/change", priority="70")

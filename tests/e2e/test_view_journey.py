@@ -7,6 +7,7 @@ from playwright.sync_api import expect
 
 from embedded.http_client import wait_for
 from tests.e2e.encrypted_variables import decode_variables
+from tests.e2e.list_steps import add_chips
 from tests.e2e.monitor_pages import walk_monitors
 from tests.e2e.page_checks import PageChecker
 from tools.screenshots.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
@@ -107,10 +108,8 @@ def assert_overview_fills_without_moving(ada, shop, cluster):
 def select_rows(ada, checker, cluster):
     page = ada.page
     ada.open(f"{cluster}/view/instances?state=incident")
-    page.get_by_label("Variable").fill("order.id != 10467")
-    page.get_by_role("button", name="Add condition").click()
-    page.keyboard.type("order.id ~ 10")
-    page.keyboard.press("Enter")
+    add_chips(page, "order.id != 10467")
+    add_chips(page, "order.id ~ 10")
     expect(page.locator(".reading")).to_contain_text("“order.id” contains the text “10”.")
     expect(page.locator("#selection")).to_be_hidden()
     for row in (0, 2):
@@ -189,8 +188,7 @@ def find_instance_in_picture(page, checker):
     page.keyboard.press("Enter")
     expect(page.locator("tbody tr")).to_have_count(2)
     checker.check()
-    page.get_by_label("Variable").fill("order.id = 10467")
-    page.keyboard.press("Enter")
+    add_chips(page, "order.id = 10467")
     expect(page.locator("tbody tr")).to_have_count(1)
     page.locator("tbody a").click()
     expect(page.locator("#instance-problems")).to_contain_text(CARRIER_ERROR)

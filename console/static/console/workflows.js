@@ -10,26 +10,6 @@
     if (isInUse(detail.target)) detail.shouldSwap = false;
   });
 
-  const addCondition = document.getElementById("add-condition");
-  if (addCondition) {
-    addCondition.hidden = false;
-    addCondition.addEventListener("click", () => {
-      const field = Object.assign(addCondition.previousElementSibling.cloneNode(), { value: "", ariaLabel: "Another variable" });
-      addCondition.before(field);
-      field.focus();
-    });
-  }
-
-  // A field of one line would turn the rows of a spreadsheet into spaces, which a key may contain.
-  document.querySelector(".filters [name=business_key]")?.addEventListener("paste", (event) => {
-    const keys = event.clipboardData.getData("text").trim().split(/\s*[\r\n\t]\s*/);
-    if (keys.length < 2) return;
-    event.preventDefault();
-    const { target } = event;
-    const list = keys.map((it) => (/[,;]./.test(it) ? `"${it}"` : it)).join(", ");
-    target.setRangeText(list, target.selectionStart, target.selectionEnd, "end");
-  });
-
   const selection = document.getElementById("selection");
   const countSelected = () => {
     const count = [...selection.elements].filter((element) => element.checked).length;

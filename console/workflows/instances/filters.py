@@ -17,7 +17,7 @@ from console.workflows.words import describe_condition
 from provisioning.workflows.filters import read_conditions
 from tenants.typed_numbers import describe_misread_fraction
 
-_STATES = {
+STATES = {
     "active": "Open",
     "incident": "Incident",
     "stuck": "Stuck",
@@ -29,7 +29,7 @@ _STATES = {
     "all": "All",
 }
 # A label, the view's filter, and the age of the instances at its limit.
-_PERIODS = {
+PERIODS = {
     "hour": ("Started in the last hour", "started_after", timedelta(hours=1)),
     "day": ("Started in the last 24 hours", "started_after", timedelta(days=1)),
     "week": ("Started in the last 7 days", "started_after", timedelta(days=7)),
@@ -51,7 +51,7 @@ _LABELS = {
 _RANGE = {"started_after": "Started from {}", "started_before": "Started before {}"}
 # For a running instance, each limit of its duration is one of its start.
 _DURATIONS = {"longer_than": "started_before", "shorter_than": "started_after"}
-_SORTS = {"": "Newest first", "longest": "Longest first", "shortest": "Shortest first"}
+SORTS = {"": "Newest first", "longest": "Longest first", "shortest": "Shortest first"}
 _MAX_BUSINESS_KEYS = 100
 _LISTED_KEY = re.compile(r'\s*"([^"]+)"\s*(?:[,;]|$)|([^,;\t\r\n]+)')
 _LISTS = ("variable", "key", "incident")
@@ -63,10 +63,8 @@ RUNNING_STATES = ("active", "incident", "stuck", *_AWAITED)
 class InstanceFilterForm(forms.Form):
     """Reads the filter from an address. The view checks the values that this form only passes on."""
 
-    state = forms.ChoiceField(choices=list(_STATES.items()), required=False)
-    started = forms.ChoiceField(
-        choices=[("", "Started at any time"), *((name, period[0]) for name, period in _PERIODS.items())], required=False
-    )
+    state = forms.ChoiceField(choices=list(STATES.items()), required=False)
+    started = forms.ChoiceField(choices=[(name, period[0]) for name, period in PERIODS.items()], required=False)
     process = forms.CharField(required=False)
     definition = forms.CharField(required=False)
     element = forms.CharField(required=False)
@@ -80,7 +78,7 @@ class InstanceFilterForm(forms.Form):
     started_before = forms.CharField(required=False)
     longer_than = DurationField(required=False)
     shorter_than = DurationField(required=False)
-    sort = forms.ChoiceField(choices=list(_SORTS.items()), required=False)
+    sort = forms.ChoiceField(choices=list(SORTS.items()), required=False)
 
     def __init__(self, query: Any, others: tuple[str, ...], *, allows_empty: bool = True, zone: tzinfo = UTC) -> None:
         """`others` are the page's own parameters. Only a search form has a reason to send empty ones."""
@@ -127,11 +125,6 @@ class InstanceFilterForm(forms.Form):
         if wanted["state"] in RUNNING_STATES:
             return {"order": "asc" if is_longest else "desc"}
         return {"sort": "duration", "order": "desc" if is_longest else "asc"}
-
-    @property
-    def local_times(self) -> dict[str, str]:
-        """The range as the browser's pickers take it."""
-        return {name: f"{it.astimezone(self._zone):%Y-%m-%dT%H:%M:%S}" for name, it in self.times.items()}
 
     @property
     def problem(self) -> str:
@@ -182,7 +175,7 @@ class InstanceFilterForm(forms.Form):
             del wanted["state"]
         elif wanted["state"] in _AWAITED:
             wanted |= {"state": "active", "waits_for": _AWAITED[wanted["state"]]}
-        if period := _PERIODS.get(wanted.pop("started", "")):
+        if period := PERIODS.get(wanted.pop("started", "")):
             limits.append((period[1], now - period[2]))
         times = dict(self.times)
         for name, limit in limits:
@@ -196,12 +189,12 @@ class InstanceFilterForm(forms.Form):
     def describe(self, names: Json) -> list[str]:
         """Return the conditions in words, except the stall. `names` replace their ids. Raises `InvalidRequest`."""
         wanted = self.query | names
-        conditions = [_STATES[wanted["state"]]]
+        conditions = [STATES[wanted["state"]]]
         conditions += [text.format(wanted[name]) for name, text in _LABELS.items() if name in wanted]
         if keys := self.business_keys:
             conditions.append(f"The business key is “{'” or “'.join(keys)}”")
         rows = {"key": "selected instance", "incident": "selected incident"}
         conditions += [count_of(len(wanted[name]), noun) for name, noun in rows.items() if name in wanted]
-        conditions += [_PERIODS[wanted["started"]][0]] if "started" in wanted else []
+        conditions += [PERIODS[wanted["started"]][0]] if "started" in wanted else []
         conditions += [_RANGE[name].format(format_time(it, self._zone)) for name, it in self.times.items()]
         return [*conditions, *self.describe_variables()]

@@ -11,6 +11,7 @@ from django.views.decorators.http import require_GET
 from common.errors import NotFound
 from console.context import reader_zone
 from console.csp import allow_connection
+from console.times import format_time
 from console.workflows.diagrams.picture import draw_picture
 from console.workflows.diagrams.subprocesses import read_diagram
 from console.workflows.instances.business_keys import (
@@ -21,14 +22,15 @@ from console.workflows.instances.business_keys import (
 )
 from console.workflows.instances.decoder import endpoint_of
 from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.instances.instance_search import search_all, search_process
 from console.workflows.instances.interventions import add_sentences, place_in_timeline
 from console.workflows.instances.steps import read_step
 from console.workflows.instances.timeline import draw_timeline
 from console.workflows.manual_actions.waiting_steps import list_waiting_steps
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.sample_order import SAMPLE_PROCESS, find_first_order
+from console.workflows.search import Search
 from console.workflows.values import present_value
-from flowplane_shared.folding import fold
 from provisioning.domain.releases import Feature
 
 _TIMELINE_LENGTH = "200"
@@ -53,6 +55,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     """Show one version's picture and its instances. A refresh leaves the list alone, so that no row moves."""
     version = page.request.GET.get("version", "")
     shown = page.query("processes", process_id, version=version)
+    search = search_process(page, shown)
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
     form = InstanceFilterForm(query, ("version", "cursor", "column", "subprocess"), zone=reader_zone(page.request))
@@ -69,22 +72,21 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
         "process": shown,
         "diagram": diagram,
         "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),
-        "steps": [(element_id, element["name"]) for element_id, element in shown["elements"].items()],
     }
     if page.is_refresh and not page.shown_list:
         return page.render("process", context)
     if process_id == SAMPLE_PROCESS and not page.is_refresh:
         context |= {"is_sample": True, "first_order": find_first_order(page)}
-    return _render_list(page, "process", context, form)
+    return _render_list(page, "process", context, form, search)
 
 
 @require_GET
 @view_page()
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
-    processes = sorted(page.query("processes")["items"], key=lambda it: fold(it["name"]))
+    search = search_all(page, page.query("processes")["items"])
     form = InstanceFilterForm(page.request.GET, ("cursor", "column"), zone=reader_zone(page.request))
-    return _render_list(page, "instances", {"processes": processes}, form)
+    return _render_list(page, "instances", {}, form, search)
 
 
 @require_GET
@@ -151,17 +153,21 @@ def _select_variables(page: ViewPage, key: int, first_page: Json) -> Json:
     return found | {"search": search, "offers_search": can_search and len(first_page["items"]) > _FEW_VARIABLES}
 
 
-def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFilterForm) -> HttpResponse:
+def _render_list(
+    page: ViewPage, template: str, context: Json, form: InstanceFilterForm, search: Search
+) -> HttpResponse:
     typed = ",".join(page.request.GET.getlist("column")).split(",")
     columns = list(dict.fromkeys(filter(None, map(str.strip, typed))))
     context |= _list_instances(page, form, columns)
+    search.labels = {name: format_time(it, reader_zone(page.request)) for name, it in form.times.items()}
+    search.labels["element"] = _find_step_name(context["instances"]["items"], form.query.get("element"))
+    context["search"] = search
     endpoint = endpoint_of(page) if columns else ""
     if not page.shown_list:
         names = list_names(page, process=form.query.get("process"))
         context |= {
             "shows_business_keys": shows_business_keys(page),
-            "variable_names": names,
-            "step_name": _find_step_name(context["instances"]["items"], form.query.get("element")),
+            "plain_suggestions": [f"{name} = " for name in names] + [f"column:{name}" for name in names],
             "columns": {name: find_other_spelling(name, names) for name in columns}.items(),
             "decoder_endpoint": endpoint,
             "suggestions": [] if context["instances"]["items"] else suggest_filters(page, form, names),

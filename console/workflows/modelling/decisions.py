@@ -12,6 +12,7 @@ from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows.modelling.decision_inputs import DecisionInputForm, recall_inputs
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.search import Filter, read_search, state_filter
 from tenants.roles import Permission
 
 _HIT_POLICIES = {
@@ -51,13 +52,22 @@ def decision(page: ViewPage, key: int) -> HttpResponse:
 @view_page()
 def result_list(page: ViewPage) -> HttpResponse:
     """List the results. The link from a step opens its only result at once."""
-    wanted = {name: page.request.GET.get(name, "") for name in ("decision", "state", "instance", "step")}
+    # The link from a step needs no names, and mostly leads on at once.
+    needs_names = not (page.is_refresh or page.request.GET.get("step"))
+    decisions = page.query("decisions", limit="200")["items"] if needs_names else []
+    filters = [
+        Filter("decision", "decision", {it["decision_id"]: it["name"] for it in decisions}, example="DECISION_ID"),
+        state_filter("decision"),
+        Filter("instance", "instance", example="INSTANCE_KEY"),
+        Filter("step", "step", summary="one step"),
+    ]
+    search = read_search(page, filters, "Decision, or a filter such as state:failed")
+    wanted = search.values
     found = page.query_part("decision-results", **wanted, cursor=page.request.GET.get("cursor"))
     may_open = Permission.VARIABLES_READ in page.actor.permissions and not page.is_refresh
     if wanted["step"] and found.get("total") == len(found["items"]) == 1 and may_open:
         return redirect(page.url("decision_result", found["items"][0]["key"]))
-    decisions = [] if page.is_refresh else page.query("decisions", limit="200")["items"]
-    return page.render_list("decisions/results", {"wanted": wanted, "found": found, "decisions": decisions}, found)
+    return page.render_list("decisions/results", {"search": search, "wanted": wanted, "found": found}, found)
 
 
 @require_GET

@@ -18,6 +18,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 from common.errors import Conflict, NotFound
 from console.workflows.change_words import add_words
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.search import Filter, read_search
 from provisioning import selectors
 from provisioning.domain.releases import Feature
 from tenants.roles import Permission
@@ -32,10 +33,17 @@ _MAX_NAME_LENGTH = 200
 @view_page()
 def deployment_list(page: ViewPage) -> HttpResponse:
     """List all deployed versions, the newest first."""
-    wanted = {it: page.request.GET.get(it, "") for it in ("kind", "id", "name")}
+    filters = [
+        Filter("name", "name", example="orders.bpmn"),
+        Filter("kind", "kind", {"process": "Process", "dmn": "DMN file", "form": "Form"}),
+        Filter("id", "id", example="order-fulfilment"),
+    ]
+    search = read_search(page, filters, "Name, id or file")
+    wanted = search.values
     found = page.query_part("resources", **wanted, cursor=page.request.GET.get("cursor"))
     versions = found["items"] if page.shown_list else _add_deployments(page, found["items"])
-    return page.render_list("models/deployments", {"wanted": wanted, "found": found | {"items": versions}}, found)
+    context = {"search": search, "wanted": wanted, "found": found | {"items": versions}}
+    return page.render_list("models/deployments", context, found)
 
 
 @require_GET

@@ -10,6 +10,7 @@ from django.utils import timezone
 from common.errors import InvalidRequest
 from console.context import reader_zone
 from console.workflows.page import Json, ViewPage, read_key
+from console.workflows.search import Filter, Search, process_filter, read_search
 from provisioning.domain.releases import Feature
 from provisioning.errors import SearchTooBroad
 
@@ -27,15 +28,15 @@ LISTS = {
     "done": _TaskList("Done tasks", "The history has no completed task for you to see."),
 }
 SORTS = {"": "Priority", "due": "Due date", "newest": "Newest"}
-DUE_RANGES = {"": "Any due date", "overdue": "Past due", "today": "Due by tonight", "week": "Due within 7 days"}
-FOLLOW_UPS = {"no": "Not postponed", "yes": "Postponed", "any": "Postponed or not"}
+_DUE_RANGES = {"overdue": "Past due", "today": "By tonight", "week": "Within 7 days"}
+_FOLLOW_UPS = {"no": "Not postponed", "yes": "Postponed", "any": "Postponed or not"}
 FILTERS = ("search", "process", "element", "due", "postponed")
 _CHOICES = {
     "list": tuple(LISTS),
     "sort": tuple(SORTS),
     "order": ("desc",),
-    "due": tuple(DUE_RANGES),
-    "postponed": tuple(FOLLOW_UPS),
+    "due": tuple(_DUE_RANGES),
+    "postponed": tuple(_FOLLOW_UPS),
 }
 
 
@@ -47,6 +48,21 @@ def read_filter(page: ViewPage) -> dict[str, str]:
     if any(given[name] not in ("", *choices) for name, choices in _CHOICES.items()):
         raise InvalidRequest("There is no such list, order or filter of tasks. Check the link that led you here.")
     return {name: value for name, value in given.items() if value}
+
+
+def search_tasks(page: ViewPage, options: Json) -> Search:
+    """Return a list's search field. `options` are the member's, from the cluster. Raises as `read_search`."""
+    can_postpone = page.can_use(Feature.TASK_QUEUES) and page.request.GET.get("list") != "done"
+    filters = [
+        Filter("words", "search", example="invoice"),
+        process_filter(options.get("processes", ())),
+        Filter("step", "element", example="ELEMENT_ID"),
+        Filter("due", "due", _DUE_RANGES),
+        Filter("postponed", "postponed", _FOLLOW_UPS, is_available=can_postpone),
+    ]
+    return read_search(
+        page, filters, "Words, or a filter such as due:today", kept=("list", "sort", "sort_column", "order")
+    )
 
 
 def read_origin(page: ViewPage) -> dict[str, str]:

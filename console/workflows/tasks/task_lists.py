@@ -19,9 +19,7 @@ from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.tasks import bulk_changes
 from console.workflows.tasks.task_columns import label_columns, present_columns, read_options, resolve_labels
 from console.workflows.tasks.task_filters import (
-    DUE_RANGES,
     FILTERS,
-    FOLLOW_UPS,
     LISTS,
     SORTS,
     link_origin,
@@ -29,6 +27,7 @@ from console.workflows.tasks.task_filters import (
     query_tasks,
     read_filter,
     read_origin,
+    search_tasks,
     usual_follow_up,
 )
 from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
@@ -152,6 +151,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
     wanted = {"list": "mine"} | read_filter(page)
     name = wanted["list"]
     options = read_options(page)
+    search = search_tasks(page, options)
     columns = options["columns"]
     # An open page asks often whether its list has changed, which is no reason to compare all columns again.
     is_watched = not (columns and wanted.keys() & {"search", "sort_column"})
@@ -161,9 +161,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
     tasks = [*found["items"], *offered.get("items", ())]
     labels = label_columns(options)
     present_columns(tasks, labels)
-    processes = options.get("processes", [])
-    if "process" in wanted and all(it["process_id"] != wanted["process"] for it in processes):
-        processes.append({"process_id": wanted["process"], "name": wanted["process"]})
+    search.labels["element"] = tasks[0]["name"] if tasks else ""
     typed = page.request.POST.getlist("column") if refusal else columns
     context = {
         **LISTS[name]._asdict(),
@@ -177,7 +175,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
         "can_search": page.can_use(Feature.TASK_SEARCH),
         "labels": labels,
         "sorts": SORTS,
-        "due_ranges": DUE_RANGES,
+        "search": search,
         "column_fields": (typed + [""] * _MAX_COLUMNS)[:_MAX_COLUMNS],
         "refusal": refusal,
         "is_subscribed": gets_task_mails(page.actor, page.cluster.row.pk),
@@ -196,7 +194,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
 def _describe_queue(page: ViewPage, wanted: dict[str, str], columns: list[str], tasks: list[Json]) -> Json:
     """Return what the tools for a shared list need, and make the tasks selectable."""
     usual = usual_follow_up(wanted["list"])
-    context: Json = {"has_queues": True, "follow_ups": FOLLOW_UPS, "usual_follow_up": usual}
+    context: Json = {"has_queues": True}
     if wanted.get("postponed", usual) == "no":
         name = "waiting" if wanted["list"] == "mine" else wanted["list"]
         hidden = wanted | {"list": name, "postponed": "yes", "sort_column": ""}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from console.workflows.stall_groups import present_stalls
+from console.workflows.stall_groups import group_stalls
 
 
 def make_stall(summary, reason, step, count, **members):
@@ -26,8 +26,10 @@ STALLS = [
         ({"process": "shop"}, [["Slow"]]),
         ({"reason": "incident"}, [["Declined", "Timeout"]]),
         ({"search": " DECL"}, [["Declined"]]),
+        ({"element": "pack"}, [["Slow"]]),
+        ({"message": "o"}, [["Timeout"]]),
     ],
 )
 def test_the_cluster_comes_first_and_then_the_heaviest_step(wanted, groups):
-    shown = present_stalls(STALLS, {"process": "", "reason": "", "search": ""} | wanted)
-    assert [[it["summary"] for it in group] for group in shown["groups"]] == groups
+    shown = group_stalls(STALLS, dict.fromkeys(("process", "element", "reason", "search", "message"), "") | wanted)
+    assert [[it["summary"] for it in group] for group in shown] == groups
