@@ -64,7 +64,7 @@ TOPICS = {
     "docs/run/working-on-tasks.md": ("view_task", "tasks"),
     "docs/run/view.md": ("view_",),
     "docs/run/view.md#decisions": ("view_decision",),
-    "docs/run/view.md#what-is-stuck": ("view_attention", "view_process_problems"),
+    "docs/run/view.md#what-is-stuck": ("view_attention", "view_problem", "view_process_problems"),
     "docs/start/tutorial.md": ("cluster_new", "organization_new"),
 }
 

@@ -94,7 +94,7 @@ _PROBLEMS = (
         "Open",
         "view_attention",
         _READ,
-        also=("view_release_timers", "view_release_backlogs"),
+        also=("view_problem", "view_release_timers", "view_release_backlogs"),
         finder="Problems",
         keywords="attention incident incidents stalls stuck",
     ),

@@ -65,6 +65,11 @@ class ViewPage:
         return "In-Dialog" in self.request.headers
 
     @property
+    def is_pane(self) -> bool:
+        """Whether another page shows this list beside itself."""
+        return "List-Pane" in self.request.headers
+
+    @property
     def _saved_views_url(self) -> str:
         match = self.request.resolver_match
         name = str(match and match.url_name).removeprefix("view_")
@@ -74,6 +79,8 @@ class ViewPage:
 
     @property
     def _layout(self) -> str:
+        if self.is_pane:
+            return "console/workflows/panes/layout.html"
         if self.is_in_dialog:
             return "console/workflows/dialog.html"
         return "console/workflows/refresh.html" if self.is_refresh else "console/frame.html"

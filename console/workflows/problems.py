@@ -1,10 +1,11 @@
-"""The problems of a cluster and of one process."""
+"""The problems of a cluster and of one process, and the page of one problem."""
 
 from __future__ import annotations
 
 from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
+from console.workflows.beside import name_list, read_list
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.search import Filter, error_filter, read_search
 from console.workflows.stall_groups import group_stalls, list_choices
@@ -23,6 +24,20 @@ def attention(page: ViewPage) -> HttpResponse:
 def process_problems(page: ViewPage, process_id: str) -> HttpResponse:
     """List those of one process, and of the processes that it waits for."""
     return _list_problems(page, "home/problems", page.query("processes", process_id))
+
+
+@require_GET
+@view_page()
+def problem(page: ViewPage, stall_id: str) -> HttpResponse:
+    """Show a stall with the first instances that it holds. One that has ended still has its list beside it."""
+    stalls = add_links(page, [it for it in page.query("stalls")["items"] if it["id"] == stall_id])
+    _add_callers(page, stalls)
+    stall = stalls[0] if stalls else None
+    context = {"stall": stall, "list_url": read_list(page) or page.url("attention")}
+    if stall and stall.get("url", "").startswith(page.url("instances")):
+        instances = page.query_part("instances", state="active", process=stall["process_id"], stall=stall_id)
+        context |= {"instances": instances, "beside": name_list(page, stall["url"])}
+    return page.render("stall", context)
 
 
 def _list_problems(page: ViewPage, template: str, process: Json | None) -> HttpResponse:
@@ -47,6 +62,7 @@ def _list_problems(page: ViewPage, template: str, process: Json | None) -> HttpR
     context = {
         "home": process,
         "search": search,
+        "beside": name_list(page),
         "is_filtered": any(search.values.values()),
         "stalls": stalls,
         "groups": group_stalls(stalls["items"], wanted),

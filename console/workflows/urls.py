@@ -37,6 +37,7 @@ urlpatterns = [
     path(f"{_VIEW}/instances.csv", instance_download.instances_csv, name="view_instances_csv"),
     path(f"{_VIEW}/overview", overview.overview, name="view_overview"),
     path(f"{_VIEW}/attention", problems.attention, name="view_attention"),
+    path(f"{_VIEW}/problems/<str:stall_id>", problems.problem, name="view_problem"),
     path(f"{_VIEW}/alerts", alerts.alert_list, name="view_alerts"),
     path(f"{_VIEW}/alerts/history", alerts.alert_history, name="view_alert_history"),
     path(f"{_VIEW}/alerts/mails", alerts.mails, name="view_alert_mails"),

@@ -37,6 +37,7 @@ __all__ = ["region"]
 # What the routes of a cluster's view name. Only an engine has these, so they are no ids of the organization.
 VIEW_IDS = {"instance_key": "1", "definition_key": "1", "process_id": "orders", "repair_id": "1", "resource_key": "1"}
 VIEW_IDS |= {"key": "1", "action": "cancel", "webhook_id": f"wh_{1:016}", "delivery_id": "1"}
+VIEW_IDS |= {"stall_id": "1"}
 VIEW_IDS |= {"alert_id": "1", "monitor_id": "orders", "wait_key": "1", "verb": "complete", "erasure_id": f"er_{1:016}"}
 VIEW_IDS |= {"decision_key": "1", "result_key": "1"}
 VIEW_IDS |= {"export_id": f"ex_{1:016}", "source_id": f"so_{1:016}", "secret_name": "KEY"}

@@ -46,7 +46,7 @@ def follow_story(ada, cluster_id, checker, folder):
     for text in (SECRET, "removed", "1. Failed", "2. Completed", "Retried by"):
         expect(page.locator("#step")).to_contain_text(text)
     expect(page.locator("#variables")).to_contain_text(SECRET)
-    expect(page).to_have_url(re.compile(r"\?at=2$"))
+    expect(page).to_have_url(re.compile(r"\?at=2&beside="))
     checker.check()
     page.locator("#variables summary").click()
     page.get_by_role("slider").press("End")

@@ -63,6 +63,8 @@ CONSOLE_PAGES = (
     "instances?add={request_text}:{variable}",
     "instances?add=process:{process_id}+order.customer%3D{variable}",
     "tasks?add={request_text}",
+    "problems/{request_text}?beside=attention%3Fprocess%3D{process_id}",
+    "instances/{instance_key}?beside=processes/{process_id}%3Fvariable%3D{variable}",
     "counts/problems?process={process_id}",
     "performance-csv/{process_id}?table=steps",
     "performance-settings/{process_id}",

@@ -24,6 +24,10 @@
     localStorage.setItem("theme", root.dataset.theme);
   };
 
+  // Speech input types letters unasked, so the keys of a list can be switched off.
+  root.toggleAttribute("data-no-letters", localStorage.getItem("letters") === "off");
+  const switchLetters = () => localStorage.setItem("letters", root.toggleAttribute("data-no-letters") ? "off" : "on");
+
   const openFinder = () => {
     if (!finder.open) finder.showModal();
     finder.querySelector("input").select();
@@ -47,6 +51,7 @@
     if (target === finder) finder.close(); // The click was on the backdrop.
     if (target.closest("[data-copy]")) copy(target.closest("[data-copy]"));
     if (target.closest("[data-switch-theme]")) switchTheme();
+    if (target.closest("[data-switch-letters]")) switchLetters();
     if (target.closest("[data-open-finder]")) {
       event.preventDefault();
       openFinder();

@@ -38,7 +38,9 @@
     input.value = draft?.[input.name] ?? input.value;
     input.addEventListener("input", () => keep({ [input.name]: input.value }));
   }
-  addEventListener("beforeunload", (event) => isKept || event.preventDefault());
+  // One key opens another task, and nothing keeps a comment that has not been added.
+  const hasNewComment = () => Boolean(document.getElementById("new-comment")?.value.trim());
+  addEventListener("beforeunload", (event) => (isKept && !hasNewComment()) || event.preventDefault());
 
   // What was typed stays on the page, so that it can be copied.
   let hasEnded = false;
@@ -102,8 +104,7 @@
   addEventListener("pageshow", ({ persisted }) => persisted && isSending && location.reload());
   form.addEventListener("submit", (event) => {
     event.preventDefault();
-    const comment = document.getElementById("new-comment");
-    if (comment?.value.trim()) {
+    if (hasNewComment()) {
       say("Your comment has not been added yet. Add it or delete its text, and then complete the task.");
       return;
     }

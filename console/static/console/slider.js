@@ -18,7 +18,10 @@
     // A part that is in use would keep the previous step's values.
     for (const part of document.querySelectorAll(":is(#step, #variables, #timeline) details")) part.open = false;
     getSelection().removeAllRanges();
-    history.replaceState(null, "", detail.pathInfo.finalRequestPath);
+    const address = new URL(detail.pathInfo.finalRequestPath, location.href);
+    const list = new URLSearchParams(location.search).get("beside");
+    if (list) address.searchParams.set("beside", list);
+    history.replaceState(null, "", address);
   });
 
   const follow = () => {

@@ -12,6 +12,7 @@ from common.errors import NotFound
 from console.context import reader_zone
 from console.csp import allow_connection
 from console.times import format_time
+from console.workflows.beside import name_list, read_list
 from console.workflows.diagrams.picture import draw_picture
 from console.workflows.diagrams.subprocesses import read_diagram
 from console.workflows.instances.business_keys import (
@@ -59,6 +60,8 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
     form = InstanceFilterForm(query, ("version", "cursor", "column", "subprocess"), zone=reader_zone(page.request))
+    if page.is_pane:
+        return _render_list(page, "process", {"process": shown}, form, search)
     kept = {name: value for name, value in form.query.items() if name in _KEPT_FILTERS}
     kept["column"] = query.getlist("column")
     kept["subprocess"] = query.get("subprocess")
@@ -123,6 +126,7 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     endpoint = endpoint_of(page) if variables else ""
     context = {
         "instance": shown,
+        "list_url": read_list(page),
         "decoder_endpoint": endpoint,
         "repair": repair,
         "diagram": diagram,
@@ -161,7 +165,9 @@ def _render_list(
     context |= _list_instances(page, form, columns)
     search.labels = {name: format_time(it, reader_zone(page.request)) for name, it in form.times.items()}
     search.labels["element"] = _find_step_name(context["instances"]["items"], form.query.get("element"))
-    context["search"] = search
+    context |= {"search": search, "beside": name_list(page)}
+    if page.is_pane:
+        return page.render(template, context)
     endpoint = endpoint_of(page) if columns else ""
     if not page.shown_list:
         names = list_names(page, process=form.query.get("process"))

@@ -72,6 +72,11 @@ def read_origin(page: ViewPage) -> dict[str, str]:
     return read_filter(page)
 
 
+def read_paging(page: ViewPage) -> dict[str, str]:
+    """Return which page of its list the address names, so that the list beside a task has that task."""
+    return {name: value for name in ("cursor", "long") if (value := page.request.GET.get(name))}
+
+
 def link_origin(page: ViewPage, origin: dict[str, str]) -> str:
     """Return the address of that instance or list. A task worker may have got the link from a developer."""
     if "instance" not in origin:

@@ -27,6 +27,7 @@ from console.workflows.tasks.task_filters import (
     query_tasks,
     read_filter,
     read_origin,
+    read_paging,
     search_tasks,
     usual_follow_up,
 )
@@ -170,7 +171,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
         "found": found,
         "offered": offered,
         "wanted": wanted,
-        "origin": f"?{urlencode(wanted)}",
+        "origin": f"?{urlencode(wanted | read_paging(page))}",
         "is_filtered": any(it in wanted for it in FILTERS),
         "can_search": page.can_use(Feature.TASK_SEARCH),
         "labels": labels,
@@ -180,7 +181,7 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
         "refusal": refusal,
         "is_subscribed": gets_task_mails(page.actor, page.cluster.row.pk),
     }
-    if page.can_use(Feature.TASK_QUEUES) and not page.shown_list:
+    if page.can_use(Feature.TASK_QUEUES) and not (page.shown_list or page.is_pane):
         context |= _describe_queue(page, wanted, columns, tasks)
     if context["is_filtered"]:
         context["nothing"] = "No task in this list matches the filter."

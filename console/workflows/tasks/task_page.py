@@ -18,7 +18,7 @@ from console.workflows.model_forms import answers_script, ask_for_validation, is
 from console.workflows.page import ViewPage, view_page
 from console.workflows.tasks.bulk_changes import describe_choice, find_tomorrow
 from console.workflows.tasks.next_task import open_next
-from console.workflows.tasks.task_filters import link_origin, read_origin
+from console.workflows.tasks.task_filters import link_origin, read_origin, read_paging
 from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
 from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
@@ -63,6 +63,7 @@ def task(page: ViewPage, key: int) -> HttpResponse:
         "form": form,
         "origin": origin,
         "back_url": link_origin(page, origin),
+        "list_url": "" if "instance" in origin else page.url("tasks", **origin, **read_paging(page)),
         "model_form": shown | {"variables": f"{{{','.join(members)}}}", "list_revisions": list_revisions},
         "variables": [] if shown["schema"] else list(map(present_value, variables)),
         "documents_url": page.url("task_documents", key),

@@ -41,7 +41,7 @@ def shop(view_engine):
 
 
 def list_keys(text):
-    return re.findall(r'/view/instances/(\d+)"', text)
+    return re.findall(r'/view/instances/(\d+)["?]', text)
 
 
 def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, view, shop):
@@ -157,4 +157,4 @@ def test_the_link_to_a_steps_instances_calls_the_step_by_its_name(browser, alice
     view_engine.add_task("Approve")
     user = browser(alice)
     (step,) = (it for it in user.get(f"{view}/performance/approvals").context["steps"] if it["open_count"])
-    assert "At Approve</label>" in user.get(step["url"]).text
+    assert "Remove the filter step: Approve" in user.get(step["url"]).text

@@ -40,7 +40,7 @@ def wait_for_words(user, url, wanted):
 
 def test_an_order_is_found_by_what_people_recall(browser, alice, view, view_engine, process):
     user, key = browser(alice), view_engine.start(process, orderId="A-1", customer={"city": "<b>Bonn"})
-    listed, link = f"{view}/processes/{process}", f'/instances/{key}"'
+    listed, link = f"{view}/processes/{process}", f"/instances/{key}"
     assert link in text_of(user, f"{view}/find?q=a-1")
     for typed in ("variable=A-1", "variable=orderid = A-1", "variable=orderId=a-1&state=ended", "business_key=A-1"):
         url, label = re.search(r'Did you mean <a href="(.*?)">(.*?)[,<]', text_of(user, f"{listed}?{typed}")).groups()

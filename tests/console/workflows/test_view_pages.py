@@ -54,7 +54,7 @@ def wait_for_text(user, url, wanted):
 
 
 def keys_in(text):
-    return re.findall(r'/view/instances/(\d+)"', text)
+    return re.findall(r'/view/instances/(\d+)["?]', text)
 
 
 def repair(user, url, wanted, **fields):
