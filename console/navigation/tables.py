@@ -69,10 +69,11 @@ _PROCESSES = (
         keywords="models bpmn performance duration bottleneck",
     ),
     NavPage(
-        "Instances",
+        "All instances",
         "view_instances",
         _READ,
         also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
+        finder="Instances",
     ),
     NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), section="Decisions", keywords="models dmn"),
     NavPage(

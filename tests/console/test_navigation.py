@@ -29,7 +29,7 @@ def test_each_page_marks_its_place_in_every_row(browser, alice, orders):
     places = {
         page("cluster", cluster_id): "Processes > Overview",
         page("view_alert_history", cluster_id): "Problems > Alert history",
-        page("view_instance", cluster_id, 1): "Processes > Instances",
+        page("view_instance", cluster_id, 1): "Processes > All instances",
         page("view_webhook_new", cluster_id): "Settings > Integrations > Alert channels",
         page("credentials", cluster_id): "Settings > Connect and credentials > Credentials",
         page("cluster_operations", cluster_id): "Activity > Changes > Operations",
