@@ -24,7 +24,7 @@ from pyzeebe.proto import gateway_pb2_grpc
 import examples.order_fulfilment
 from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
-from tests.e2e import losses, monitor_requests, source_requests
+from tests.e2e import connection_requests, losses, monitor_requests, source_requests
 from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
 from tests.e2e.camunda7_steps import import_marked_instance, report_on_marked_models, run_marked_model
@@ -341,6 +341,27 @@ def test_reports_of_lost_data_hold_no_workflow_data(stack: Stack, collector) -> 
         assert find_canaries({"decision": "cluster.continued_after_loss"}, postgres_dump(stack))
         stored = chain(postgres_dump(stack), postgres_files(stack.home), control_plane_files(stack.home))
         assert find_canaries(canaries, chain(stored, monitor.chunks(), collector.chunks())) == []
+
+
+def test_a_report_of_refused_clients_holds_nothing_that_they_have_sent(stack: Stack, collector) -> None:
+    canaries = {name: f"canary-{uuid4().hex}" for name in connection_requests.CANARIES}
+    customer = stack.customer()
+    with (
+        monitor_redis(stack.home) as monitor,
+        receive_events(customer) as events,
+        running_cluster(stack, customer) as cluster,
+        connection_requests.holding_all_connections(cluster, stack.access_token(cluster.variables), canaries) as shown,
+    ):
+        cluster.back_up()
+
+        holder = f"The credential {cluster.variables['ZEEBE_CLIENT_ID']} holds"
+        assert holder in shown
+        assert "no valid token" in shown
+        assert find_canaries({"holder": holder}, postgres_dump(stack))
+        metrics = "the metrics", requests.get(f"{stack.public_url}/metrics", timeout=60).content
+        stored = chain(postgres_dump(stack), postgres_files(stack.home), control_plane_files(stack.home))
+        passed = chain(redis_keys(stack.home), monitor.chunks(), collector.chunks(), events, [metrics])
+        assert find_canaries(canaries, chain(stored, passed, files(cluster.folder.node(0).log))) == []
 
 
 @pytest.mark.servers
