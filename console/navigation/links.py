@@ -18,7 +18,7 @@ from tenants.roles import Permission
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A link in the tabs or in a menu. On a phone, a tab that `is_folded` moves into the menu “More”.
+    """A link in the tabs or in a menu.
 
     A link with several `pages` is shown as a menu of these. Under the name `memory`, the browser may keep a process's
     address, which the link then opens instead.
@@ -27,7 +27,6 @@ class Link:
     title: str
     url: str
     is_current: bool = False
-    is_folded: bool = False
     count_url: str = ""
     memory: str = ""
     pages: tuple[Link, ...] = ()

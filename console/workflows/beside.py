@@ -12,6 +12,7 @@ from django.http import QueryDict
 from django.urls import Resolver404, resolve, reverse
 
 from console.workflows.page import ViewPage
+from console.workflows.search import TYPED
 
 PARAMETER = "beside"
 # The lists that an address may name. A task's address has its list's own parameters instead.
@@ -37,7 +38,10 @@ def read_list(page: ViewPage) -> str:
         return ""
     if match.url_name not in _LISTS:
         return ""
-    return reverse(match.view_name, kwargs=match.kwargs, query=QueryDict(query))
+    parameters = QueryDict(query, mutable=True)
+    # Typed text makes a list redirect, which its pane would take for the end of the session.
+    parameters.pop(TYPED, None)
+    return reverse(match.view_name, kwargs=match.kwargs, query=parameters)
 
 
 def _root(page: ViewPage) -> str:

@@ -9,7 +9,6 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import takewhile
 from typing import NamedTuple
 
 from django.http import QueryDict
@@ -59,16 +58,17 @@ class Filter:
     is_available: bool = True
 
     def take_value(self, words: Sequence[str]) -> tuple[str, int]:
-        """Return the value with which these words begin, and how many of them it has. Raises `InvalidRequest`."""
-        for count in range(min(len(words), _MAX_WORDS_OF_A_VALUE), 1, -1):
-            text = " ".join(words[:count])
-            try:
-                value = self.read(text) if self.read else self._find_choice(text)
-            except InvalidRequest:
-                continue
-            if value:
+        """Return the value with which these words begin, and how many of them it has. Raises `InvalidRequest`.
+
+        Only a known choice or quotes show where a value ends. Any other value has all the words, so that none of them
+        can become a filter that the reader has not meant.
+        """
+        for count in range(min(len(words), _MAX_WORDS_OF_A_VALUE), 0, -1):
+            if value := self._find_choice(unquote(" ".join(words[:count]))):
                 return value, count
-        return self.read_value(words[0] if words else ""), 1
+        if words and _QUOTED.fullmatch(words[0]) and not self.keeps_quotes:
+            return self.read_value(words[0]), 1
+        return self.read_value(" ".join(words)), len(words)
 
     def read_value(self, text: str) -> str:
         """Return the value that a whole text means. Raises `InvalidRequest`."""
@@ -185,22 +185,17 @@ class Search:
 
     def _split(self, text: str) -> tuple[list[tuple[Filter, str]], str]:
         """Return the named filters with their values, and the remaining text."""
-        words, named = _WORD.findall(text), []
+        named = []
         plain: list[str] = []
-        names = tuple(f"{it.name}:" for it in self.filters)
-        while words:
-            word = words.pop(0)
-            name = _NAME.match(word)
-            # What follows an operator is a condition's value, such as a URL.
-            if name is None or (plain and plain[-1].endswith(_OPERATORS)):
-                plain.append(word)
-                continue
-            chosen = self._find_filter(name[1].lower())
-            first = [word[name.end() :]] if name.end() < len(word) else []
-            following = list(takewhile(lambda it: not it.lower().startswith(names), words))
-            value, count = chosen.take_value([*first, *following])
-            del words[: count - len(first)]
-            named.append((chosen, value))
+        for name, words in _group_by_names(text):
+            count = 0
+            if name:
+                chosen = self._find_filter(name)
+                value, count = chosen.take_value(words)
+                named.append((chosen, value))
+            if plain and words[count:]:
+                raise InvalidRequest("Text without a filter’s name stands in two places. Add one part at a time.")
+            plain += words[count:]
         return named, " ".join(plain)
 
     def _find_filter(self, name: str) -> Filter:
@@ -274,6 +269,26 @@ def state_filter(kind: str) -> Filter:
 def error_filter(page: ViewPage) -> Filter:
     """Return the filter by a part of an error message."""
     return Filter("error", "message", example='"card declined"', is_available=page.tells_errors_apart)
+
+
+def _group_by_names(text: str) -> list[tuple[str, list[str]]]:
+    """Return each filter's name with the words up to the next name. The first group has no name."""
+    groups: list[tuple[str, list[str]]] = [("", [])]
+    for word in _WORD.findall(text):
+        words = groups[-1][1]
+        name = _NAME.match(word)
+        # What follows an operator is a condition's value, such as a URL.
+        if name is None or (words and words[-1].endswith(_OPERATORS)):
+            words.append(word)
+        else:
+            rest = word[name.end() :]
+            groups.append((name[1].lower(), [rest] if rest else []))
+    return groups
+
+
+def names_filter(text: str, name: str) -> bool:
+    """Return whether a typed text sets the filter with this name."""
+    return any(found == name for found, _ in _group_by_names(text))
 
 
 def _name_choices(it: Filter) -> dict[str, str]:

@@ -16,7 +16,16 @@ from console.workflows.durations import DurationField, write_duration
 from console.workflows.instances.business_keys import shows_business_keys
 from console.workflows.instances.filters import PERIODS, SORTS, STATES
 from console.workflows.page import Json, Redirect, ViewPage
-from console.workflows.search import TYPED, Filter, Search, error_filter, process_filter, read_search, unquote
+from console.workflows.search import (
+    TYPED,
+    Filter,
+    Search,
+    error_filter,
+    names_filter,
+    process_filter,
+    read_search,
+    unquote,
+)
 from flowplane_shared.conditions import InvalidCondition, parse_condition
 from provisioning.domain.releases import Feature
 from tenants.roles import Permission
@@ -37,7 +46,9 @@ def search_all(page: ViewPage, processes: list[Json]) -> Search:
     version = Filter("version", "definition", summary="one version")
     step = Filter("step", "element", example="ELEMENT_ID")
     # Only typed text is worth asking for the names of a process's steps and versions.
-    if TYPED in page.request.GET and (process_id := page.request.GET.get("process")):
+    # Those of the present process would be wrong for another one that the text chooses.
+    typed = page.request.GET.get(TYPED, "")
+    if typed and not names_filter(typed, "process") and (process_id := page.request.GET.get("process")):
         with suppress(NotFound):
             process = page.query("processes", process_id)
             versions = {it["definition_key"]: str(it["version"]) for it in process["versions"]}

@@ -37,17 +37,6 @@ from provisioning.domain.releases import Feature
 _TIMELINE_LENGTH = "200"
 # More variables than these get a search field.
 _FEW_VARIABLES = 10
-_KEPT_FILTERS = (
-    "started",
-    "started_after",
-    "started_before",
-    "business_key",
-    "variable",
-    "message",
-    "longer_than",
-    "shorter_than",
-    "sort",
-)
 
 
 @require_GET
@@ -62,12 +51,10 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     form = InstanceFilterForm(query, ("version", "cursor", "column", "subprocess"), zone=reader_zone(page.request))
     if page.is_pane:
         return _render_list(page, "process", {"process": shown}, form, search)
-    kept = {name: value for name, value in form.query.items() if name in _KEPT_FILTERS}
-    kept["column"] = query.getlist("column")
-    kept["subprocess"] = query.get("subprocess")
+    kept = dict(search.query.lists())
 
     def link(element_id: str) -> str:
-        return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
+        return page.url("process", process_id, **kept | {"element": element_id}) + "#instances"
 
     diagram = read_diagram(page, shown["definition_key"])
     context: Json = {

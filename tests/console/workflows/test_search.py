@@ -38,6 +38,8 @@ TYPED = [
     ("instances", "state:Waits for a retry total > 20", {"state": ["retrying"], "variable": ["total > 20"]}),
     ("instances", "STATE: incident A-1, A-2", {"state": ["incident"], "business_key": ["A-1, A-2"]}),
     ("instances", 'error:"card declined: 5" job:pay', {"message": ["card declined: 5"], "job_type": ["pay"]}),
+    ("instances?business_key=A-1", "error:card declined", {"business_key": ["A-1"], "message": ["card declined"]}),
+    ("instances", "key:A-1, A-2", {"business_key": ["A-1, A-2"]}),
     ("instances", 'key:"Smith, Ann"', {"business_key": ['"Smith, Ann"']}),
     ("instances", '"order:a=1"', {"business_key": ['"order:a=1"']}),
     ("instances", "url = https://shop.example", {"variable": ["url = https://shop.example"]}),
@@ -77,6 +79,9 @@ def test_a_text_with_any_mistake_adds_no_chip(user, view):
         "longer:soon": "Enter a duration",
         "after:never": "Enter a date",
         "a != 1 and a != 2": "more than one condition",
+        "variable:status != paid proces:parcels": "There is no filter “proces”",
+        "status != paid state:incident A-1003": "stands in two places",
+        "process:parcels version:1": "There is no filter “version”",
         "problem:1": "There is no filter “problem”",
     }
     for typed, reason in mistakes.items():
@@ -96,6 +101,21 @@ def test_each_chip_removes_only_itself(user, view):
         "variable b": {"variable": ["a"], "stall": ["1"]},
         "problem one problem": {"variable": ["a", "b"]},
     }
+
+
+def test_a_step_of_the_diagram_adds_its_chip_and_keeps_all_others(user, view, key):
+    text = text_of(user, f"{view}/processes/parcels?state=incident&job_type=pay&variable=a&variable=b")
+    links = [unescape(it) for it in re.findall(r'href="([^"]*element=work[^"]*)#instances"', text)]
+
+    expected = {"state": ["incident"], "job_type": ["pay"], "variable": ["a", "b"], "element": ["work"]}
+    assert links
+    assert [parse_qs(urlsplit(it).query) for it in links] == [expected] * len(links)
+
+
+def test_the_list_beside_an_instance_has_no_typed_text(user, view, key):
+    text = user.get(f"{view}/instances/{key}", {"beside": "instances?state=all&add=1"}).text
+
+    assert f'"{view}/instances?state=all"' in text
 
 
 def test_an_instances_key_opens_it(user, view, key):
