@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
@@ -51,6 +52,8 @@ from provisioning.domain.spec import DesiredCluster
 logger = logging.getLogger(__name__)
 
 _Result = TypeVar("_Result")
+# The API server puts several errors into brackets. A Service is deleted only if its successor has no other one.
+_ONLY_CLASS_CHANGES = re.compile(r"is invalid: spec\.loadBalancerClass: .*may not change once set$")
 
 
 def names_in_certificate(desired: DesiredCluster) -> list[str]:
@@ -112,9 +115,9 @@ def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> Object:
         with explaining_unserved(kind_of(desired)):
             applied = api.apply(kind_of(desired), fenced.namespace, desired)
     except ObjectInvalid as error:
-        if "loadBalancerClass" not in error.internal or not _delete_unserved_balancer(api, fenced, desired):
+        if not _ONLY_CLASS_CHANGES.search(error.internal):
             raise
-        applied = api.apply(SERVICE, fenced.namespace, desired)
+        _make_way_for_class(api, fenced, desired)
     content = {name: part for name, part in desired.items() if name not in {"apiVersion", "kind", "metadata"}}
     if "spec" in content:
         # A StatefulSet's claim templates are immutable.
@@ -125,13 +128,18 @@ def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> Object:
     return applied
 
 
-def _delete_unserved_balancer(api: Api, fenced: FencedNamespace, desired: Object) -> bool:
-    """Return whether a Service has made way for another class, which cannot change. One with an address stays."""
+def _make_way_for_class(api: Api, fenced: FencedNamespace, desired: Object) -> NoReturn:
+    """Delete a load balancer's Service, because its class cannot change. One that has an address stays."""
     for live in api.find(SERVICE, fenced.namespace, fields=f"metadata.name={name_in(desired)}").items:
-        if live["spec"]["type"] == "LoadBalancer" and not value_at(live, "status.loadBalancer.ingress"):
-            api.delete(SERVICE, fenced.namespace, name_in(live), uid=str(meta(live)["uid"]))
-            return True
-    return False
+        if value_at(live, "status.loadBalancer.ingress"):
+            raise Permanent(
+                "The cluster’s load balancer has an address, so its class cannot change. An operator has to restore "
+                "the region’s value edge.loadBalancer.className, or to delete the cluster’s Service."
+            )
+        version = str(meta(live)["resourceVersion"])
+        api.delete(SERVICE, fenced.namespace, name_in(live), uid=str(meta(live)["uid"]), version=version)
+    # A cloud's finalizer may keep the Service for a while.
+    raise ObjectChanged("The load balancer is being replaced.", retry_after_seconds=1.0)
 
 
 def _list_policies(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> dict[Key, Object]:

@@ -32,10 +32,14 @@ def find_outdated_claims(desired: DesiredCluster, workload: Workload, settings: 
         pod = cell.staying_pods.get(node_id)
         if not Claim(claim).is_blank or pod is None or pod.machine or not cell.template_mib:
             continue
+        assert cell.stateful_set is not None
         # The template tells best, because a platform may change each claim, and fills in its default class.
         is_template_outdated = (cell.template_class, cell.template_mib) != (storage_class, mib)
-        age = workload.read_at - parse_time(str(meta(claim)["creationTimestamp"]))
-        if (is_template_outdated or Claim(claim).lacks_class(storage_class)) and age.total_seconds() > LATE_SECONDS:
+        created_at = parse_time(str(meta(claim)["creationTimestamp"]))
+        # Only a claim that an earlier StatefulSet has left must speak for itself.
+        is_inherited = created_at < parse_time(str(meta(cell.stateful_set)["creationTimestamp"]))
+        is_outdated = is_template_outdated or (is_inherited and Claim(claim).lacks_class(storage_class))
+        if is_outdated and (workload.read_at - created_at).total_seconds() > LATE_SECONDS:
             outdated.append(node_id)
     return outdated
 

@@ -63,8 +63,9 @@ def select_outdated(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
 def select_held_back(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
     """Select the clusters that new settings should have reached by now, and will not reach without an operator."""
     digest = F("region__settings_digest")
-    is_on_trial = ~Q(region__tried_settings=digest, region__settings_checked_for_zones=digest)
-    waiting = select_outdated(rows).filter(is_on_trial, is_asleep=True)
+    # A cluster that is awake can try the settings itself, but only the region can check them in its zones.
+    awaits_trial = Q(is_asleep=True) & ~Q(region__tried_settings=digest)
+    waiting = select_outdated(rows).filter(awaits_trial | ~Q(region__settings_checked_for_zones=digest))
     is_overdue = Q(region__settings_changed_at__lt=Now() - TRIAL_TIME)
     return rows.filter(is_overdue, Q(pk__in=waiting.values("pk")) | ~Q(lacking_zone=""))
 
@@ -171,8 +172,10 @@ def _take_step(region: Region, which: Q) -> None:
 def _needs_self_test(region: Region) -> bool:
     """Return whether clusters wait for a trial that none of them may ever pass. A self-test risks no team's cluster."""
     sleepers = select_outdated(Cluster.objects.managed().filter(region=region, is_asleep=True))
-    holds_back_sleepers = region.tried_settings != region.settings_digest and sleepers.exists()
-    if not holds_back_sleepers and not settings_trial.is_holding_back_restarts(region):
+    holds_back_clusters = region.tried_settings != region.settings_digest and (
+        sleepers.exists() or bool(region.retry_stalled_at and stalled_clusters.query_awaiting_trial(region).exists())
+    )
+    if not holds_back_clusters and not settings_trial.is_holding_back_restarts(region):
         return False
     recent = region.self_tests.filter(created_at__gt=Now() - SELF_TEST_INTERVAL)
     if region.settings_changed_at:

@@ -283,6 +283,18 @@ def test_the_operator_learns_why_a_trial_does_not_reach_the_sleepers(alice, regi
     assert "cannot be tested while it is in maintenance" in explain_held_back()[0]
 
 
+def test_the_operator_learns_of_a_check_of_the_zones_that_never_ends(create_outdated, region, monkeypatch):
+    create_outdated("small")
+    undecided = Mock(side_effect=Temporary("The scheduler has not tried every zone yet."))
+    monkeypatch.setattr(region, "find_lacking_zones", undecided, raising=False)
+    run_jobs("region_settings")
+    Region.objects.update(tried_settings="new")
+
+    let_trial_time_pass()
+
+    assert explain_held_back() == ["The new settings have not been checked in the zones of the region’s volumes yet."]
+
+
 def find_tried_settings(row):
     return selectors.load_reconcile_input(row.pk).desired.tried_settings
 

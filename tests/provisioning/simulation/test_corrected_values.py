@@ -2,7 +2,7 @@
 
 import pytest
 
-from provisioning.models import Cluster, Operation, Release
+from provisioning.models import Cluster, Operation, Release, SelfTest
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from tests.provisioning.simulation.engines import MINUTE
 from tests.provisioning.simulation.histories import start_cluster
@@ -43,6 +43,24 @@ def test_an_operation_that_has_stalled_on_a_rejected_value_completes_once_that_i
 
     assert Operation.objects.get(pk=operation.pk).state == "succeeded"
     assert world.engine.serves
+
+
+def test_a_stalled_cluster_that_serves_is_retried_only_with_values_that_have_passed_their_trial(world):
+    operation = stall(start_with_jobs(world, "three"), "restart")
+    attempts = Operation.objects.get(pk=operation.pk).attempts
+    world.region.has_rejected_value = False
+    world.region.pool = "mistyped"
+
+    world.run(10 * MINUTE)
+
+    assert Operation.objects.get(pk=operation.pk).attempts == attempts
+    assert world.engine.serves
+    assert SelfTest.objects.exists()
+
+    world.region.pool = "first"
+    world.run(10 * MINUTE)
+
+    assert Operation.objects.get(pk=operation.pk).state == "succeeded"
 
 
 def test_a_rename_does_not_keep_a_stalled_cluster_from_healing(world):

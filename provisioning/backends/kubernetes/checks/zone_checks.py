@@ -17,9 +17,7 @@ from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, STATEFUL_SET, VOLUME, Object, meta, name_in
 from provisioning.backends.kubernetes.objects.names import CLAIM_PREFIX, ENGINE, cluster_of_namespace
 from provisioning.backends.kubernetes.objects.places import Place
-from provisioning.backends.kubernetes.objects.pods import parse_time
 from provisioning.backends.kubernetes.objects.values import value_at
-from provisioning.backends.kubernetes.reservation import SCHEDULING_SECONDS
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.domain.releases import CURRENT_RELEASE
 
@@ -70,11 +68,13 @@ def _delete_others(api: Api, *, kept: set[str]) -> None:
 
 
 def _has_machine(api: Api, settings: KubernetesSettings, check: Object) -> bool | None:
-    """Return whether a machine suits the check's pod, even a full one, or None if it is too early to tell."""
-    applied, pods = apply_check(api, settings, ZONE_CHECKS, check)
+    """Return whether a machine suits the check's pod, even a full one, or None if the scheduler has not said.
+
+    A pod that a policy has refused says nothing about the machines.
+    """
+    _, pods = apply_check(api, settings, ZONE_CHECKS, check)
     if any(pod.machine or pod.lacks_room for pod in pods):
         return True
-    age = api.now - parse_time(str(applied["creationTimestamp"]))
-    if any(pod.is_unschedulable for pod in pods) or age.total_seconds() > SCHEDULING_SECONDS:
+    if any(pod.is_unschedulable for pod in pods):
         return False
     return None

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from common.errors import Permanent
 from flowplane_shared.sleep import SleepPhase
 from provisioning import conditions
 from provisioning.backends.engine.node import NodeStatus
@@ -266,10 +267,19 @@ def test_a_corrected_class_heals_a_load_balancer_that_has_no_address(harness):
 
     with new_cluster(harness) as desired:
         with_retries(with_class("cloud.test/nbl").start, desired, [0], fencing_token=harness.next_token())
+        namespace = harness.namespace(desired)
 
         converge(with_class("cloud.test/nlb"), desired, harness.next_token)
 
-        assert harness.namespace(desired).get("service/gateway")["spec"]["loadBalancerClass"] == "cloud.test/nlb"
+        corrected = namespace.get("service/gateway")
+        assert corrected["spec"]["loadBalancerClass"] == "cloud.test/nlb"
+        with pytest.raises(Permanent, match="rejected"):
+            with_class("no class").repair(desired, fencing_token=harness.next_token())
+        address = '{"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}}'
+        namespace.kubectl("patch", "service/gateway", "--subresource=status", "--type=merge", "--patch", address)
+        with pytest.raises(Permanent, match="has an address"):
+            with_class("cloud.test/other").repair(desired, fencing_token=harness.next_token())
+        assert namespace.get("service/gateway")["metadata"]["uid"] == corrected["metadata"]["uid"]
 
 
 def test_a_sleeper_without_its_volume_can_be_kept_from_waking(harness):
