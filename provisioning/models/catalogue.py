@@ -93,6 +93,11 @@ class Region(models.Model):
     def __str__(self) -> str:
         return self.name
 
+    @property
+    def has_tried_settings(self) -> bool:
+        """Whether a cluster has served with the present settings, and they have been checked in the zones."""
+        return self.tried_settings == self.settings_checked_for_zones == self.settings_digest
+
     def clean(self) -> None:
         """Reject malformed labels, which no request could match."""
         if invalid := [label for label in self.labels if not LABEL.fullmatch(label)]:

@@ -149,8 +149,7 @@ def _take_steps(region: Region) -> None:
         return
     if region.settings_steps_left == _Step.COMPARE_CLUSTERS:
         _take_step(region, Q(is_asleep=False))
-    are_tried = region.tried_settings == region.settings_checked_for_zones == region.settings_digest
-    if region.settings_steps_left == _Step.UPDATE_CLUSTERS and are_tried:
+    if region.settings_steps_left == _Step.UPDATE_CLUSTERS and region.has_tried_settings:
         _take_step(region, HAS_OLD_SETTINGS | Q(is_asleep=True))
 
 

@@ -52,7 +52,7 @@ def retry_after_change(region: Region, *, delay: timedelta) -> None:
 def query_awaiting_trial(region: Region) -> QuerySet[Cluster]:
     """Return the stalled clusters that serve, and whose retry would restart their nodes with untried settings."""
     serving = _query_stalled(region).filter(conditions__contains=_AVAILABLE)
-    if region.tried_settings == region.settings_checked_for_zones == region.settings_digest:
+    if region.has_tried_settings:
         return serving.exclude(lacking_zone="")
     return serving
 
