@@ -50,7 +50,7 @@ jobs:
       image: debian:bookworm
       options: --init --privileged --shm-size 1g
     steps:
-      - run: apt-get update && apt-get install --yes ca-certificates curl git make python3-venv
+      - run: apt-get update && apt-get install --yes ca-certificates curl git jq make python3-venv
       - uses: actions/checkout@v5
         # Some of these tests compare with earlier releases.
         with: {persist-credentials: false, fetch-depth: 0}

@@ -10,6 +10,7 @@ import pytest
 
 from console.samples import CAMUNDA7_SAMPLES, SAMPLES
 from embedded.setup import CHECKOUT, VENV
+from tests.e2e.manual_examples import COMMANDS, EXPECTED_OUTPUT
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -74,10 +75,10 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
 def test_the_tutorial_prints_what_its_comments_say(connect_page, tmp_path):
     for name in ("cluster.env", "greet.bpmn", "greet.py"):
         (tmp_path / name).write_text(unquote(downloads_of(connect_page)[name]))
-    install, *steps = re.findall(r"```sh\n(.*?)```", (CHECKOUT / "docs/start/tutorial.md").read_text(), re.S)
+    install, *steps = COMMANDS.findall((CHECKOUT / "docs/start/tutorial.md").read_text())
     # The cases above that install a client run these same commands.
     assert install.strip() == SAMPLES[0].install
 
     script = "".join(steps)
     result = shell(script, tmp_path, {"PATH": f"{VENV}/bin:{os.environ['PATH']}", "HOME": str(tmp_path)}, 180)
-    assert result.stdout.splitlines() == re.findall(r"^# (.+)", script, re.M)
+    assert result.stdout.splitlines() == EXPECTED_OUTPUT.findall(script)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -14,12 +13,11 @@ import pytest
 from flowplane_engine.pytest_plugin.process import running_engine
 
 from embedded.setup import CHECKOUT, VENV
+from tests.e2e.manual_examples import COMMANDS, run_commands
 from tests.e2e.stack import Stack
-from tests.e2e.worker_programs import COMMANDS, FILE, GUIDES, LANGUAGES
+from tests.e2e.worker_programs import FILE, GUIDES, LANGUAGES
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(1800)]
-
-EXPECTED_OUTPUT = re.compile(r"^# (.+)", re.M)
 
 
 @pytest.fixture(scope="module")
@@ -38,16 +36,6 @@ def save_files(page: str, folder: Path) -> None:
         file = folder / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(content)
-
-
-def run_commands(script: str, folder: Path, environment: dict[str, str]) -> None:
-    """Run a block of commands, which must print what its comments say."""
-    result = subprocess.run(
-        ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=600, check=False
-    )
-    assert result.returncode == 0, result.stdout + result.stderr
-    for expected in EXPECTED_OUTPUT.findall(script):
-        assert expected in result.stdout
 
 
 @contextlib.contextmanager

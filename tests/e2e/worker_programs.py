@@ -9,12 +9,12 @@ from typing import NamedTuple
 from console.samples import CAMUNDA7_SAMPLES, SAMPLES
 from console.workflows.modelling.workers import _PROGRAMS, _make_worker
 from embedded.setup import CHECKOUT
+from tests.e2e.manual_examples import COMMANDS
 
 GUIDES = CHECKOUT / "docs/build"
 LANGUAGES = ("python", "java", "javascript")
 # A guide introduces each file with a sentence that ends like "as `worker.py`:".
 FILE = re.compile(r"\sas\s`([^`]+)`:\n\n```\w+\n(.*?)```", re.S)
-COMMANDS = re.compile(r"```sh\n(.*?)```", re.S)
 
 
 class WorkerProgram(NamedTuple):

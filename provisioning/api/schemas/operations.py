@@ -202,7 +202,12 @@ class PreviewSchema(ResponseSchema):
         allow_blank=True,
         help_text="How to undo the change, and until when. Empty if nothing would change.",
     )
-    expected_seconds = serializers.FloatField(help_text="How long the steps usually take, after any wait.")
+    expected_seconds = serializers.FloatField(
+        help_text=(
+            "How long the steps usually take, after any wait. This is not the downtime. Once your organization has "
+            "run a step five times, those durations give the estimate, and decide whether an operation is slow."
+        )
+    )
     waits_for = serializers.CharField(
         allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
     )
