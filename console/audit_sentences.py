@@ -156,6 +156,8 @@ SENTENCES: dict[str, str] = {
     "departure.item_handed_over": "Handed over a former member’s credential or webhook",
     "departure.reopened": "Reopened a departure, because a restore may have brought the member’s tasks back",
     "departure.settled": "Handed over or revoked what a former member has left",
+    "member.account_confirmed": "Confirmed that a member’s account is their own",
+    "member.account_replaced": "Gave a member a new account",
     "member.address_changed": "Changed a member’s e-mail address",
     "member.limits_changed": "Changed a member’s limits",
     "member.provisioned": "Added a member from the directory",

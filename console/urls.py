@@ -18,6 +18,7 @@ from console.views.access import (
     logins,
     scim,
     support_access,
+    unconfirmed_accounts,
 )
 from console.views.cluster import (
     archives,
@@ -158,6 +159,13 @@ urlpatterns = [
     path("groups/<uuid:group_id>/limits", limits.group_limits, name="group_limits"),
     path("members/<uuid:membership_id>/name", access_review.member_name, name="member_name"),
     path("sign-in-policy", access_review.sign_in_policy, name="sign_in_policy"),
+    path("members/<uuid:membership_id>/account", unconfirmed_accounts.review, name="unconfirmed_account"),
+    path(
+        "members/<uuid:membership_id>/confirm-account", unconfirmed_accounts.confirm, name="unconfirmed_account_confirm"
+    ),
+    path(
+        "members/<uuid:membership_id>/replace-account", unconfirmed_accounts.replace, name="unconfirmed_account_replace"
+    ),
     path("scim-tokens", scim.overview, name="scim"),
     path("scim-tokens/<uuid:scim_token_id>", scim.token, name="scim_token"),
     path("scim-tokens/<uuid:scim_token_id>/revoke", scim.token_revoke, name="scim_token_revoke"),

@@ -56,6 +56,7 @@ TOPICS = {
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/sign-in.md": ("company_",),
     "docs/run/people.md": ("departure",),
+    "docs/run/sign-in.md#unconfirmed-accounts": ("unconfirmed_account",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "sign_in_policy"),
     "docs/run/roles.md#the-audit-trail": ("audit",),
     "docs/run/sign-in.md#members-from-your-directory-scim": ("scim",),

@@ -73,6 +73,7 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
         "invitations": selectors.invitations_of(actor).items if may_revoke else (),
         "roles": [(role.value, label_for(role).text) for role in grantable],
         "role_descriptions": [(label_for(role).text, note) for role, note in ROLE_DESCRIPTIONS.items()],
+        "may_review_accounts": Permission.SIGN_IN_WRITE in actor.for_revoking().permissions,
         "may_transfer": Permission.ORGANIZATION_TRANSFER in actor.permissions,
     }
     return render(request, "console/members.html", context, status=status_of(form))

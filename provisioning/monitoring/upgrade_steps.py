@@ -12,7 +12,11 @@ from billing.models import VatRate
 from billing.pricing.tax import is_in_eu
 from billing.selectors.accounts import load_seller
 from provisioning.models import Region
-from tenants.services.federation.warnings import list_organizations_known_by_name
+from tenants.models import Organization
+from tenants.services.federation.warnings import (
+    list_organizations_known_by_name,
+    list_organizations_with_unconfirmed_accounts,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,8 +46,8 @@ def _find_regions_with_sleeping_clusters() -> list[str]:
     return [f"The region {slug}" for slug in regions.order_by("slug").distinct().values_list("slug", flat=True)]
 
 
-def _find_organizations_known_by_name() -> list[str]:
-    return [f"The organization {it.name} ({it.pk})" for it in list_organizations_known_by_name()]
+def _name_organizations(organizations: list[Organization]) -> list[str]:
+    return [f"The organization {it.name} ({it.pk})" for it in organizations]
 
 
 UPGRADE_STEPS = (
@@ -60,6 +64,11 @@ UPGRADE_STEPS = (
     UpgradeStep(
         "Members who are identified only by a name",
         "Ask each owner to follow the warning on the page Company sign-in or SCIM.",
-        _find_organizations_known_by_name,
+        lambda: _name_organizations(list_organizations_known_by_name()),
+    ),
+    UpgradeStep(
+        "Members who may have an earlier person’s account",
+        "Ask each owner to review the unconfirmed accounts on the page Members.",
+        lambda: _name_organizations(list_organizations_with_unconfirmed_accounts()),
     ),
 )

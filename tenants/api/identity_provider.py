@@ -113,7 +113,8 @@ class IdentityProviderShape(_Settings):
     entity_id = serializers.CharField(help_text="Flowplane's SAML entity ID, which also serves its metadata.")
     created_at = serializers.DateTimeField(help_text="When the provider was set up.")
     warnings = serializers.SerializerMethodField(
-        help_text="Says if new members may get more clusters than you intend, or if members are known only by a name."
+        help_text="Says if new members may get more clusters than you intend, if members are known only by a name, "
+        "or if members have unconfirmed accounts."
     )
 
     def get_warnings(self, provider: Any) -> list[str]:

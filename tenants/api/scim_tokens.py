@@ -55,7 +55,8 @@ class ScimTokenShape(ResponseSchema):
         allow_null=True, help_text="When the directory last sent it, to the minute. Null if it never has."
     )
     warnings = serializers.SerializerMethodField(
-        help_text="Says if new members may get more clusters than you intend, or if `externalId` is only a name."
+        help_text="Says if new members may get more clusters than you intend, if `externalId` is only a name, "
+        "or if members have unconfirmed accounts."
     )
 
     def get_warnings(self, token: Any) -> list[str]:

@@ -161,6 +161,10 @@ class MemberShape(ResponseSchema):
         source="user.last_login", allow_null=True, help_text="When the account last signed in. Null if it never has."
     )
     has_second_factor = serializers.BooleanField(help_text="Whether the member's account has set up a second factor.")
+    is_account_unconfirmed = serializers.BooleanField(
+        help_text="Whether an earlier holder of the member's address may be able to sign in to the account. "
+        "It stays true until the owner confirms or replaces the account."
+    )
     role = serializers.ChoiceField(_ROLES, help_text="The member's set of scopes.")
     created_at = serializers.DateTimeField(help_text="When the member joined the organization.")
     limits = AccessLimits(help_text="The member's own limits, without those of their groups. Null sets none.")

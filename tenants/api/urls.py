@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import groups, identity_provider, scim_tokens, sign_in_policy, support_access, views
+from tenants.api import (
+    groups,
+    identity_provider,
+    scim_tokens,
+    sign_in_policy,
+    support_access,
+    unconfirmed_accounts,
+    views,
+)
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -22,6 +30,8 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("organizations/current/sign-in-policy", sign_in_policy.SignInPolicyView.as_view()),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
+        path("members/<uuid:member_id>/confirm-account", unconfirmed_accounts.ConfirmAccountView.as_view()),
+        path("members/<uuid:member_id>/replace-account", unconfirmed_accounts.ReplaceAccountView.as_view()),
         *identity_provider.urlpatterns,
         path("scim-tokens", scim_tokens.ScimTokensView.as_view()),
         path("scim-tokens/<uuid:scim_token_id>", scim_tokens.ScimTokenView.as_view()),

@@ -133,7 +133,7 @@ def _reload_user_actor(request: HttpRequest | Request, organization: str) -> Act
 
 
 def _load_memberships(request: HttpRequest | Request, user: User) -> list[Membership]:
-    own = Membership.objects.filter(user_id=user.pk).select_related("organization")
+    own = Membership.objects.filter(user_id=user.pk).select_related("organization", "user")
     rows = required_factor.with_shown_factor(request, own)
     if user.closes_at:
         # An owner who closes both still has the last invoice to fetch and to pay.

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from typing import TypedDict
+from uuid import UUID
 
+from django.db import transaction
 from django.http import HttpRequest
 from rest_framework.request import Request
 
 from tenants.auth import required_factor
 from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
-from tenants.models import Membership
+from tenants.models import IdentityProvider, Membership
 from tenants.roles import Role
+from tenants.scoping import acting_in
 from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
 from tenants.services.federation.identity_providers import blank_provider
 
@@ -45,12 +48,31 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
     """Return why this session may not use one of its `visible_memberships`, or None."""
     if provider_session(request):
         return None
-    organization = membership.organization
-    # The owner must be able to repair a broken provider.
-    if organization.requires_provider and membership.role != Role.OWNER and are_providers_allowed():
+    if reason := _explain_need_for_provider(membership):
         return ProviderRequired(
-            f"“{organization.name}” requires its members to use company sign-in.",
-            url=blank_provider(organization.pk).start_url,
-            action="Use company sign-in",
+            reason, url=blank_provider(membership.organization_id).start_url, action="Use company sign-in"
         )
     return required_factor.unmet(membership)
+
+
+def _explain_need_for_provider(membership: Membership) -> str:
+    """Return why only the organization's provider opens this membership, or ""."""
+    # The owner must be able to repair a broken provider.
+    if membership.role == Role.OWNER or not are_providers_allowed():
+        return ""
+    organization = membership.organization
+    if organization.requires_provider:
+        return f"“{organization.name}” requires its members to use company sign-in."
+    # Without a provider, the rightful member would have no way in either.
+    if membership.is_account_unconfirmed and _has_provider(organization.pk):
+        return (
+            f"“{organization.name}” requires you to use company sign-in until its owner has confirmed your account, "
+            "because somebody else may have had that account before."
+        )
+    return ""
+
+
+@transaction.atomic
+def _has_provider(organization_id: UUID) -> bool:
+    with acting_in(organization_id):
+        return IdentityProvider.objects.for_organization(organization_id).exists()

@@ -22,7 +22,7 @@ _ACCOUNT_REQUESTS = re.compile(r"\w+ /api/v1/(me/.+|invitations/accept)|POST /ap
 
 
 def require_usable(request: Request, login: Login) -> None:
-    """Apply the organization's present sign-in policy to how the member had signed in. No query."""
+    """Apply the organization's present sign-in policy to how the member had signed in. Usually no query."""
     membership: Any = login.membership  # the gate reads an annotation
     user = membership.user
     # A task worker has no page on which to revoke a login.

@@ -64,6 +64,8 @@ class OwnedByOrganization(models.Model):
 
 # Members whose `effective_limits` are None.
 IS_UNLIMITED = Q(role=Role.OWNER.value) | Q(limits__isnull=True, group_limits__isnull=True)
+# Members for whom `is_account_unconfirmed` is true.
+IS_ACCOUNT_UNCONFIRMED = Q(user__unconfirmed_organization_ids__contains=[F("organization")])
 
 
 class Membership(OwnedByOrganization):
@@ -108,6 +110,11 @@ class Membership(OwnedByOrganization):
     def has_second_factor(self) -> bool:
         """Whether the account has one. `selectors.members_of` reads it for a whole list."""
         return second_factors_of(self.user_id).exists()
+
+    @property
+    def is_account_unconfirmed(self) -> bool:
+        """Whether an earlier holder of the member's address may be able to sign in to the account."""
+        return self.organization_id in self.user.unconfirmed_organization_ids
 
     @property
     def effective_limits(self) -> Limits | None:

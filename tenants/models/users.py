@@ -59,6 +59,8 @@ class User(AbstractBaseUser, PermissionsMixin):
     suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
     # These may have a new holder, although no `FormerAddress` says so. See `tenants.recovery`.
     lost_addresses = ArrayField(models.CharField(max_length=254), default=list, db_default=[], editable=False)
+    # Those that may have given this account to a second person. It outlasts a membership, which a return would renew.
+    unconfirmed_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
     # Set while the account has a `Closure`, so that a request needs no query for that.
     closes_at = models.DateTimeField(null=True, editable=False)
     # The terms of service that the user has accepted last.

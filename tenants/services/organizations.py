@@ -126,7 +126,7 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFr
 
     Raises:
         EntitlementExceeded: the member has too many organizations on the free plan.
-        InvalidMember: the member is already the owner.
+        InvalidMember: the member is already the owner, or their account is unconfirmed.
         NotFound, NotPermitted.
     """
     actor.require(Permission.ORGANIZATION_TRANSFER)
@@ -137,6 +137,12 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFr
         raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
     if new_owner.pk == owner.pk:
         raise InvalidMember("This member is already the owner.", field="member_id")
+    # No provider stands between an owner's password and the organization.
+    if new_owner.is_account_unconfirmed:
+        raise InvalidMember(
+            "Somebody else may have had this member’s account before. Confirm or replace the account first.",
+            field="member_id",
+        )
     transfer_requested.send(Organization, organization_id=actor.organization)
     # Demote first: the database never allows two owners, but allows none until the transaction commits.
     _set_role(actor, owner, Role.ADMIN)

@@ -22,7 +22,7 @@ from tests.architecture.conftest import TenantResources
 from tests.architecture.forms import form_for
 from tests.architecture.routes import Route
 from tests.engine_releases import LATER_RELEASE
-from tests.factories import unique
+from tests.factories import make_person, unique
 from tests.imports import prepare_step
 from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
 from tests.views import ViewEngine
@@ -115,6 +115,10 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             close(actor=actor, kind="account", typed_name=actor.label)
     elif method == "put" and "/groups/" in route.pattern:
         ids |= {"member_id": str(acorns.owner.membership.pk)}
+    elif action in ("confirm-account", "replace-account"):
+        organization = acorns.owner.organization
+        marked = make_person(organization, email="ada@corp.example", unconfirmed_organization_ids=[organization.pk])
+        ids |= dict.fromkeys(("member_id", "membership_id"), str(marked.membership.pk))
     elif action == "disarm":
         Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif method == "post" and route.pattern.endswith("current/identity-provider"):

@@ -33,12 +33,14 @@ __all__ = ["ready", "view_engine"]
 
 pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
+# A transfer changes two members. A replacement changes the former member, their account and the new member.
+CHANGED_OBJECTS = {"transfer": 2, "replace-account": 3}
+
 
 def assert_one_event(events: list[AuditEvent], person: Person, response: Any) -> None:
     """Assert one event per changed object, attributed to the user and the request."""
     context = f"{response.request['REQUEST_METHOD']} {response.request['PATH_INFO']} returned {response.status_code}"
-    # An ownership transfer changes two members and records an event for each.
-    expected = 2 if response.request["PATH_INFO"].endswith("/transfer") else 1
+    expected = CHANGED_OBJECTS.get(response.request["PATH_INFO"].rpartition("/")[2], 1)
     assert len(events) == expected, f"{context}, and recorded {[event.action for event in events]}"
     assert len({(event.target_kind, event.target_id) for event in events}) == expected, context
     assert {event.actor_id for event in events} == {str(person.user.pk)}, context

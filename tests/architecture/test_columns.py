@@ -29,6 +29,7 @@ REASONS = {
     "tenants.User.operator_roles": "some of the operators' roles",
     "tenants.User.lost_addresses": "the account's former addresses",
     "tenants.User.suspended_organization_ids": "ids of organizations",
+    "tenants.User.unconfirmed_organization_ids": "ids of organizations",
     "tenants.OperatorToken.name": "written by an operator",
     "tenants.OperatorToken.roles": "some of the operators' roles",
     "tenants.OperatorToken.digest": "keyed hash of the token",

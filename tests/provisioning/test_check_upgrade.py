@@ -11,6 +11,7 @@ from django.core.management import call_command
 from billing.models import Seller, VatRate
 from provisioning.models import Cluster, Region
 from tests.conftest import set_role
+from tests.factories import make_membership
 from tests.provisioning.conftest import make_clusters
 from tests.sign_in.hosted_providers import by_lasting_id, hire, okta, sign_in_at
 from tests.sign_in.saml_provider import make_provider
@@ -65,3 +66,11 @@ def test_it_lists_an_organization_until_its_directory_sends_a_lasting_id(acorn, 
     directory.patch(entry, ("replace", "externalId", hire(ADA).object_id))
 
     assert list_findings() == []
+
+
+def test_it_lists_only_the_organization_in_which_a_members_account_is_unconfirmed(acorn, birch, bob, charlie):
+    make_membership(birch, user=bob.user, role="viewer")
+    bob.user.unconfirmed_organization_ids = [acorn.pk]
+    bob.user.save()
+
+    assert list_findings() == [f"The organization {acorn.name} ({acorn.pk})"]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from tenants.models import IdentityProvider, Membership, ScimUser
+from tenants.models import IdentityProvider, Membership
 from tests.conftest import set_role
 from tests.sign_in.hosted_providers import by_lasting_id, by_user_name, entra_id, google, hire, okta, sign_in_at
 from tests.sign_in.saml_provider import make_provider
 from tests.sign_in.visitor import text_of
-from tests.tenants.directory import ADA, Directory, member
+from tests.tenants.directory import ADA, Directory
 
 pytestmark = pytest.mark.django_db
 
@@ -74,26 +74,6 @@ def test_the_scim_page_warns_once_until_the_mapping_has_changed(alice, scim_warn
     directory.patch(entry, ("replace", "externalId", hire(ADA).object_id))
 
     assert scim_warning() == ""
-
-
-def test_the_scim_page_names_who_has_got_a_deleted_users_account_until_they_have_their_own(alice, scim_warning):
-    directory = Directory(alice)
-    directory.add("bob@corp.example", externalId="bob")
-    # A lasting id still brings the account back, as a name did up to 0.5.0.
-    object_id = hire(ADA).object_id
-    directory.send("delete", directory.add(ADA, externalId=object_id))
-    entry = directory.add(ADA, externalId=object_id)
-    shared = member().user_id
-    assert "has deleted" not in scim_warning()
-    directory.patch(entry, ("replace", "externalId", "ada"))
-
-    assert f"Your directory has deleted {ADA} and created such a user again" in scim_warning()
-
-    directory.send("delete", entry)
-    directory.add(ADA, externalId="ada")
-
-    assert ScimUser.objects.get(address=ADA).user_id not in (shared, None)
-    assert "has deleted" not in scim_warning()
 
 
 def test_oktas_default_external_id_causes_no_warning(alice, scim_warning):

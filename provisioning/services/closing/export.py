@@ -21,6 +21,7 @@ from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
 from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
 from tenants.models import GroupMember, Membership, Organization, ScimUser, User
+from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.scoping import scope
 
 PAGE_ROWS = 2000
@@ -62,7 +63,8 @@ def _read(table: OwnedTable, rows: QuerySet[Any], organization_id: UUID | None, 
     meta = rows.model._meta
     columns = [field.attname for field in meta.concrete_fields if field.name not in table.hidden]
     if rows.model is Membership:
-        columns += ["user__email", "organization__name"]
+        rows = rows.annotate(is_account_unconfirmed=IS_ACCOUNT_UNCONFIRMED)
+        columns += ["user__email", "organization__name", "is_account_unconfirmed"]
     if rows.model is GroupMember:
         columns.append("group__name")
     rest = rows

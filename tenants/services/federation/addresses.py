@@ -114,7 +114,7 @@ def _apply(actor: Actor, member: Membership, former: str, address: str, returnin
         record_release(actor, organization_id, user, user.email)
         accounts.reset_account(user=user, address=address)
     else:
-        _move(member, _account_of(organization_id, address) if is_free else create_stand_in(address))
+        _move(member, claim_account(organization_id, address) if is_free else create_stand_in(address))
         if former in held and not is_shared:
             take_address(actor, organization_id, user, former)
     Membership.objects.filter(pk=member.pk).update(awaited_address="" if is_free else address)
@@ -132,7 +132,8 @@ def _await_address(member: Membership, address: str) -> None:
         Membership.objects.filter(pk=member.pk).update(awaited_address=address)
 
 
-def _account_of(organization_id: UUID, address: str) -> User:
+def claim_account(organization_id: UUID, address: str) -> User:
+    """Return the account that a member gets with an address that `free_address` has freed. Raises `Conflict`."""
     user = accounts.find_owner(address=address)
     if user is None:
         if User.objects.filter(email__iexact=address, is_staff=True).exists():

@@ -9,7 +9,7 @@ from uuid import UUID
 from django.db.models.functions import Now
 
 from tenants.federation.identifiers import is_name
-from tenants.models import AuditEvent, ScimUser
+from tenants.models import AuditEvent, ScimUser, User
 from tenants.services.former_addresses import former_addresses
 
 # A directory may reactivate a user with one request, and send the user's attributes with the next.
@@ -29,7 +29,13 @@ def lasting_id_in(attributes: dict[str, Any]) -> str:
 
 
 def find_earlier_account(row: ScimUser) -> UUID | None:
-    """Return the account of an earlier user who had the same lasting id."""
+    """Return the account of an earlier user who had the same lasting id, unless somebody else may have had it too."""
+    account_id = _find_by_lasting_id(row)
+    unconfirmed = User.objects.filter(unconfirmed_organization_ids__contains=[row.organization_id])
+    return None if account_id is None or unconfirmed.filter(pk=account_id).exists() else account_id
+
+
+def _find_by_lasting_id(row: ScimUser) -> UUID | None:
     if not (external_id := lasting_id_in(row.attributes)):
         return None
     entries = ScimUser.objects.for_organization(row.organization_id).filter(attributes__externalId=external_id)

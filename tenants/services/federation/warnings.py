@@ -9,10 +9,8 @@ from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
-from django.db.models import Exists, OuterRef
-from django.db.models.fields.json import KT
-
-from tenants.models import AuditEvent, IdentityProvider, MemberGroup, Organization, ScimToken, ScimUser
+from tenants.models import IdentityProvider, MemberGroup, Membership, Organization, ScimToken, ScimUser
+from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.services.federation.external_ids import lasting_id_in
 from tenants.services.federation.links import count_links_by_name
 
@@ -49,23 +47,21 @@ _NAMES_FROM_DIRECTORY: Final = (
     "In the directory’s attribute mappings, map externalId to an id that never changes. In Microsoft Entra ID, "
     "choose objectId instead of mailNickname. Members keep their access when you do."
 )
-_SHARED_ACCOUNTS: Final = (
-    "Your directory has deleted {addresses} and created such a user again, who got the earlier user’s account. "
-    "If that is another person, the earlier user’s password still opens the membership. In that case, delete the user "
-    "in the directory once more, and create them again, which gives them a new account. "
-    "Do this before you change the mapping of externalId."
+_UNCONFIRMED_ACCOUNTS: Final = (
+    "These members may have got the account of an earlier holder of their address: {addresses}. "
+    "That person’s password may still work. On the page Members, choose “Review account” for each of them."
 )
 _NAMED_ADDRESSES: Final = 20
 
 
 def warn_of_provider(provider: IdentityProvider) -> list[str]:
-    """Return the warnings of an identity provider. At most two queries."""
+    """Return the warnings of an identity provider. At most three queries."""
     is_unlimited = provider.default_role and provider.default_limits is None
     warnings = [_UNLIMITED_PROVIDER] if is_unlimited and _has_limited_groups(provider.organization_id) else []
     if count := count_links_by_name(provider):
         members = "1 member" if count == 1 else f"{count:,} members"
         warnings.append(_NAMES_FROM_PROVIDER.format(members=members, remedy=_describe_remedy(provider)))
-    return warnings
+    return [*_warn_of_unconfirmed_accounts(provider.organization_id), *warnings]
 
 
 def warn_of_tokens(tokens: Sequence[ScimToken]) -> dict[UUID, list[str]]:
@@ -74,7 +70,7 @@ def warn_of_tokens(tokens: Sequence[ScimToken]) -> dict[UUID, list[str]]:
         return {}
     organization_id = tokens[0].organization_id
     is_risky = any(token.limits is None for token in tokens) and _has_limited_groups(organization_id)
-    of_all = _warn_of_directory(organization_id)
+    of_all = [*_warn_of_unconfirmed_accounts(organization_id), *_warn_of_external_ids(organization_id)]
     return {it.pk: [_UNLIMITED_DIRECTORY, *of_all] if is_risky and it.limits is None else of_all for it in tokens}
 
 
@@ -82,7 +78,13 @@ def list_organizations_known_by_name() -> list[Organization]:
     """Return the organizations whose provider or directory identifies somebody only by a name. For the system role."""
     found = {provider.organization_id for provider in IdentityProvider.objects.all() if count_links_by_name(provider)}
     with_directory = set(ScimToken.objects.values_list("organization_id", flat=True))
-    found.update(filter(_warn_of_directory, with_directory - found))
+    found.update(filter(_warn_of_external_ids, with_directory - found))
+    return list(Organization.objects.filter(pk__in=found).order_by("name", "pk"))
+
+
+def list_organizations_with_unconfirmed_accounts() -> list[Organization]:
+    """Return the organizations in which a member's account is unconfirmed. For the system role."""
+    found = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED).values("organization")
     return list(Organization.objects.filter(pk__in=found).order_by("name", "pk"))
 
 
@@ -90,10 +92,6 @@ def _describe_remedy(provider: IdentityProvider) -> str:
     if provider.protocol == "oidc":
         return _SEND_SUBJECT
     return _SEND_NAME_ID + ("" if provider.requests_persistent_id else _ASK_FOR_NAME_ID) + _EXCEPTIONS
-
-
-def _warn_of_directory(organization_id: UUID) -> list[str]:
-    return [*_warn_of_shared_accounts(organization_id), *_warn_of_external_ids(organization_id)]
 
 
 def _warn_of_external_ids(organization_id: UUID) -> list[str]:
@@ -107,24 +105,15 @@ def _warn_of_external_ids(organization_id: UUID) -> list[str]:
     return [_NAMES_FROM_DIRECTORY.format(sent=sent, example=example[:64])]
 
 
-def _warn_of_shared_accounts(organization_id: UUID) -> list[str]:
-    """Name the users whose account is older than the deletion of a user with their address.
-
-    Releases up to 0.5.0 gave a deleted user's account to whoever came with the same name. Nothing that is stored tells
-    a returning person from the name's next holder, so only the owner can decide.
-    """
-    events = AuditEvent.objects.for_organization(organization_id).filter(action="scim_user.deleted")
-    deletions = events.annotate(address=KT("changes__email__0")).filter(
-        address=OuterRef("address"), at__gt=OuterRef("user__date_joined"), at__lt=OuterRef("created_at")
-    )
-    users = ScimUser.objects.for_organization(organization_id).filter(Exists(deletions), is_active=True)
-    addresses = [user.address for user in users.order_by("address") if not lasting_id_in(user.attributes)]
+def _warn_of_unconfirmed_accounts(organization_id: UUID) -> list[str]:
+    members = Membership.objects.for_organization(organization_id).filter(IS_ACCOUNT_UNCONFIRMED)
+    addresses = list(members.order_by("user__email").values_list("user__email", flat=True))
     if not addresses:
         return []
     named = ", ".join(addresses[:_NAMED_ADDRESSES])
     if len(addresses) > _NAMED_ADDRESSES:
-        named += f" and {len(addresses) - _NAMED_ADDRESSES:,} more,"
-    return [_SHARED_ACCOUNTS.format(addresses=named)]
+        named += f" and {len(addresses) - _NAMED_ADDRESSES:,} more"
+    return [_UNCONFIRMED_ACCOUNTS.format(addresses=named)]
 
 
 def _has_limited_groups(organization_id: UUID) -> bool:

@@ -1,0 +1,271 @@
+"""An account that release 0.5.0 may have given to a second person is marked until the owner has decided on it."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from importlib import import_module
+
+import pytest
+from django.db import connection
+from django.db.models import F
+from django.utils import timezone
+
+from provisioning.models import Cluster
+from tenants import services
+from tenants.models import (
+    AuditEvent,
+    Departure,
+    FormerAddress,
+    IdentityProvider,
+    MemberGroup,
+    Membership,
+    ScimUser,
+    User,
+)
+from tenants.services.retention import delete_old_events
+from tests.closing.steps import read_download
+from tests.conftest import WebClient, set_role
+from tests.factories import make_membership, make_person
+from tests.sign_in.hosted_providers import entra_id, hire, okta, sign_in_at
+from tests.sign_in.saml_provider import make_provider
+from tests.sign_in.visitor import PASSWORD, text_of
+from tests.tenants.directory import ADA, Directory, member
+from tests.tenants.mailbox import accounts_reset_by
+from tests.tenants.test_logins import call, log_in
+
+pytestmark = pytest.mark.django_db
+NEW = "new@corp.example"
+NEXT_HOLDER = hire(ADA)
+
+
+@pytest.fixture
+def old_events(monkeypatch):
+    """Date the audit events a year back, because the database deletes no recent one."""
+    monkeypatch.setattr(AuditEvent._meta.get_field("at"), "get_default", lambda: timezone.now() - timedelta(days=365))
+
+
+@pytest.fixture
+def corp(alice):
+    return make_provider(alice)
+
+
+@pytest.fixture
+def directory(alice):
+    return Directory(alice)
+
+
+@pytest.fixture
+def entry(directory):
+    """Leave the rows that 0.5.0 left when it gave a deleted user's account to the next holder of their mail alias."""
+    # A lasting id still takes the path that a name took then.
+    leaver = directory.add(ADA, externalId="4711")
+    set_password(member().user)
+    directory.send("delete", leaver)
+    entry = directory.add(ADA, externalId="4711")
+    directory.patch(entry, ("replace", "externalId", "ada"))
+    return entry
+
+
+def set_password(user):
+    user.set_password(PASSWORD)
+    user.save()
+
+
+def let_a_day_pass():
+    User.objects.update(date_joined=F("date_joined") - timedelta(days=1))
+    for model in (Membership, ScimUser, IdentityProvider):
+        model.objects.update(created_at=F("created_at") - timedelta(days=1))
+
+
+def upgrade():
+    """Run the migration, and return the addresses of the members whom it has marked."""
+    with connection.cursor() as cursor:
+        cursor.execute(import_module("tenants.migrations.0054_mark_reused_accounts").MARK_REUSED_ACCOUNTS)
+    return list_marked()
+
+
+def list_marked():
+    return sorted(it.user.email for it in Membership.objects.all() if it.is_account_unconfirmed)
+
+
+def sign_in_as_leaver():
+    client = WebClient()
+    client.post("/accounts/login/", {"login": ADA, "password": PASSWORD})
+    set_role("flowplane_system")
+    return client
+
+
+def get_members(client, organization):
+    response = client.get("/api/v1/members", headers={"X-Organization": str(organization.pk)})
+    set_role("flowplane_system")
+    return response
+
+
+def decide(client, action, membership):
+    response = client.post(f"/api/v1/members/{membership.pk}/{action}-account", {}, format="json")
+    set_role("flowplane_system")
+    return response
+
+
+@pytest.mark.parametrize("address", [ADA, NEW])
+def test_the_mark_depends_on_neither_audit_events_nor_addresses_nor_the_mapping(old_events, directory, entry, address):
+    directory.rename(entry, address)
+    directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
+    delete_old_events(timezone.now(), Cluster.objects.all())
+    assert not AuditEvent.objects.filter(action__startswith="scim_user.").exists()
+    FormerAddress.objects.all().delete()
+
+    assert upgrade() == [address]
+
+
+@pytest.mark.parametrize("is_upgrade_first", [True, False])
+def test_a_reactivated_user_is_marked(directory, is_upgrade_first):
+    entry = directory.add(ADA, externalId="ada")
+    directory.activate(entry, False)
+    let_a_day_pass()
+    if is_upgrade_first:
+        upgrade()
+
+    directory.activate(entry, True)
+
+    assert (list_marked() if is_upgrade_first else upgrade()) == [ADA]
+
+
+def test_a_member_who_came_through_the_provider_to_a_leavers_account_is_marked(alice, corp):
+    sign_in_at(okta, corp, hire(ADA))
+    leaver = member()
+    services.remove_member(actor=alice.actor, membership_id=leaver.pk)
+    let_a_day_pass()
+    services.invite_member(actor=alice.actor, email=ADA, role="viewer", is_same_person=True, member_limit=lambda _: 9)
+    sign_in_at(okta, corp, NEXT_HOLDER)
+
+    assert (member().user_id, upgrade()) == (leaver.user_id, [ADA])
+
+
+def test_a_rename_back_to_a_reused_account_brings_the_mark_back(birch, directory, entry):
+    shared = member().user
+    make_membership(birch, user=shared, role="viewer")
+    directory.rename(entry, NEW)
+    assert upgrade() == []
+
+    directory.rename(entry, ADA)
+
+    assert (member().user, list_marked()) == (shared, [ADA])
+
+
+def test_members_with_their_first_account_are_not_marked(alice, acorn, bob):
+    make_person(acorn, email="invited@corp.example")
+    User.objects.update(date_joined=F("date_joined") - timedelta(days=1))
+    corp, directory = make_provider(alice), Directory(alice)
+    directory.send("delete", directory.add("leaver@corp.example"))
+    for address in (ADA, "invited@corp.example"):
+        directory.add(address)
+    for address in (ADA, "invited@corp.example", NEW):
+        assert sign_in_at(okta, corp, hire(address)).status_code == 302
+
+    assert upgrade() == []
+
+
+def test_only_the_provider_opens_the_membership_until_the_owner_confirms_it(alice, acorn, birch, api, corp, entry):
+    make_membership(birch, user=member().user, role="viewer")
+    leaver = sign_in_as_leaver()
+    login = log_in(leaver)
+    assert (get_members(leaver, acorn).status_code, call(login).status_code) == (200, 200)
+    set_role("flowplane_system")
+
+    upgrade()
+
+    assert call(login).status_code == 401
+    assert "until its owner has confirmed your account" in get_members(leaver, acorn).json()["detail"]
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 403
+    assert get_members(leaver, birch).status_code == 200
+    assert get_members(sign_in_at(entra_id, corp, NEXT_HOLDER).client, acorn).status_code == 200
+
+    assert decide(api(alice), "confirm", member()).json()["is_account_unconfirmed"] is False
+
+    assert get_members(leaver, acorn).status_code == 200
+    assert AuditEvent.objects.get(action="member.account_confirmed").target_id == str(member().pk)
+    assert decide(api(alice), "replace", member()).status_code == 409
+
+
+def test_without_a_provider_the_password_still_works_and_the_owner_is_warned(alice, acorn, api, directory, entry):
+    upgrade()
+    directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
+    directory.activate(entry, False)
+    directory.activate(entry, True)
+
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 200
+    (warning,) = api(alice).get("/api/v1/scim-tokens").json()["items"][0]["warnings"]
+    assert f"an earlier holder of their address: {ADA}." in warning
+    exported = read_download(api(alice).get("/api/v1/organizations/current/export"))["memberships"]
+    assert [it["user__email"] for it in exported if it["is_account_unconfirmed"]] == [ADA]
+
+
+@pytest.mark.parametrize("has_other_organization", [False, True])
+def test_a_new_account_keeps_the_access_and_shuts_the_leaver_out(
+    alice, acorn, birch, api, corp, directory, entry, has_other_organization
+):
+    directory.add_group("Clerks", members=[{"value": entry.removeprefix("Users/")}])
+    MemberGroup.objects.update(role="admin", limits={"clusters": [], "stages": ["test"]})
+    sign_in_at(entra_id, corp, NEXT_HOLDER)
+    former = member()
+    if has_other_organization:
+        make_membership(birch, user=former.user, role="viewer")
+    upgrade()
+
+    response = decide(api(alice), "replace", former)
+
+    new = Membership.objects.get(pk=response.json()["id"])
+    assert (new.role, new.own_role, new.effective_limits.stages) == ("admin", "developer", {"test"})
+    assert new.user_id == ScimUser.objects.get().user_id != former.user_id
+    assert list_marked() == []
+    assert former.user not in accounts_reset_by(ADA)
+    assert Departure.objects.filter(pk=former.pk, settled_at=None).exists()
+    assert AuditEvent.objects.get(action="member.account_replaced").target_id == str(new.pk)
+    # Neither the next sign-in nor the directory's next change may lead back to the former account.
+    assert get_members(sign_in_at(entra_id, corp, NEXT_HOLDER).client, acorn).status_code == 200
+    directory.activate(entry, False)
+    directory.activate(entry, True)
+    assert ScimUser.objects.get().user_id == new.user_id
+    IdentityProvider.objects.all().delete()
+    assert get_members(sign_in_as_leaver(), acorn).status_code == (404 if has_other_organization else 401)
+    assert (get_members(sign_in_as_leaver(), birch).status_code == 200) is has_other_organization
+
+
+def test_deleting_and_creating_the_user_gives_a_new_account_even_with_a_lasting_id(acorn, directory, entry):
+    shared = member().user_id
+    upgrade()
+    directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
+
+    directory.send("delete", entry)
+    directory.add(ADA, externalId=NEXT_HOLDER.object_id)
+
+    assert (member().user_id != shared, list_marked()) == (True, [])
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 401
+
+
+def test_a_marked_member_cannot_become_the_owner(alice, api, entry):
+    upgrade()
+
+    body = {"member_id": str(member().pk)}
+    response = api(alice).post("/api/v1/organizations/current/transfer", body, format="json")
+
+    assert (response.status_code, "Confirm or replace" in response.text) == (400, True)
+
+
+@pytest.mark.parametrize(("action", "keeps_account"), [("confirm", True), ("replace", False)])
+def test_the_owner_decides_in_the_console(alice, browser, corp, entry, action, keeps_account):
+    upgrade()
+    former, owner = member(), browser(alice)
+    for page in ("/scim-tokens", "/company-sign-in"):
+        assert f"an earlier holder of their address: {ADA}." in text_of(owner.get(page))
+    assert f'href="/members/{former.pk}/account' in owner.get("/members").text
+    path = f"/members/{former.pk}/{action}-account"
+    assert f'action="{path}' in owner.get(f"/members/{former.pk}/account").text
+
+    shown = text_of(owner.post(path, follow=True))
+
+    set_role("flowplane_system")
+    assert ("Account confirmed." if keeps_account else "Account replaced.") in shown
+    assert "Unconfirmed account" not in shown
+    assert (member().user_id == former.user_id) is keeps_account
