@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 from uuid import UUID
 
 from billing.enums import Meter
@@ -35,11 +36,18 @@ class Workload:
         return usage
 
 
+class BillLine(NamedTuple):
+    """What is used, and what that costs."""
+
+    title: str
+    amount: int
+
+
 @dataclass(frozen=True, slots=True)
 class MonthBill:
     """The titles and amounts of a month's lines, without tax."""
 
-    lines: list[tuple[str, int]]
+    lines: list[BillLine]
 
     @property
     def total(self) -> int:
@@ -62,7 +70,7 @@ def bill_month(terms: Terms, workload: Workload, size_names: Mapping[str, str]) 
     for group in groups.values():
         first = group[0]
         title = _describe_line(first, quantities[first.meter, first.size], size_names)
-        lines.append((title, sum(charge.amount for charge in group)))
+        lines.append(BillLine(title, sum(charge.amount for charge in group)))
     return MonthBill(lines)
 
 

@@ -49,10 +49,7 @@ def plan_page(request: HttpRequest, actor: Actor) -> HttpResponse:
         accept = partial(accept_terms, actor=actor, version=request.POST.get("terms_version", ""))
         return call_and_redirect(request, accept, "You have accepted the terms.", purchase_url(request, actor, "plan"))
     overview = buying.load_overview(actor)
-    cards = [
-        (card, purchase_url(request, actor, "plan_change", plan=card.limits.slug))
-        for card in (shop.list_cards(actor) if overview.rules else ())
-    ]
+    cards = [(card, purchase_url(request, actor, "plan_change", plan=card.limits.slug)) for card in overview.cards]
     own = None
     if overview.rules and Permission.BILLING_READ in actor.permissions:
         own = checkout.load_checkout(actor=actor, plan=overview.limits.slug)

@@ -12,6 +12,7 @@ from billing.selectors.service import get_public_offer
 from billing.services.terms_of_service import accept_terms
 from provisioning.api.base import ActorView, WriteView
 from provisioning.api.queries import DryRunQuery
+from provisioning.selectors import shop
 from provisioning.services import buying
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.idempotency import idempotent
@@ -19,6 +20,7 @@ from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 
 _REQUIREMENT = "What anything priced requires: `card`, `approval`, or nothing."
+_EXAMPLES = "One for each plan, the cheapest first. A plan whose prices are all in other currencies has none."
 
 
 class PlanLimitsSchema(ResponseSchema):
@@ -44,6 +46,22 @@ class OfferedPlanSchema(ResponseSchema):
     increases_at = serializers.ListField(
         source="increases", child=serializers.DateTimeField(), help_text="When published higher prices begin."
     )
+
+
+class ExampleLineSchema(ResponseSchema):
+    """One line of an example month."""
+
+    title = serializers.CharField(help_text="What is used, and how much of it, for people.")
+    amount = serializers.IntegerField(help_text="What it costs. It is 0 for what the plan includes.")
+
+
+class ExampleMonthSchema(ResponseSchema):
+    """What a typical month costs on a plan, as its card shows it. Amounts are in minor units and without tax."""
+
+    plan = serializers.CharField(source="limits.slug", help_text="The `slug` of the plan.")
+    currency = serializers.CharField(help_text="The ISO 4217 code of the amounts' currency.")
+    lines = ExampleLineSchema(source="example.lines", many=True, help_text="The plan's fee and the example's usage.")
+    total = serializers.IntegerField(source="example.total", help_text="The sum of the lines' amounts.")
 
 
 class ServiceTermsSchema(ResponseSchema):
@@ -82,6 +100,7 @@ class PublicOfferSchema(ResponseSchema):
         allow_null=True, help_text="Who sells the service. Null if the operator has entered no seller."
     )
     plans = OfferedPlanSchema(many=True, help_text="The plans that owners can choose, with their prices.")
+    example_months = ExampleMonthSchema(source="examples", many=True, help_text=_EXAMPLES)
 
 
 class TermsAcceptanceSchema(ResponseSchema):
@@ -105,6 +124,7 @@ class PlanOverviewSchema(ResponseSchema):
         allow_null=True, help_text="The terms that the owner has accepted last. Null if there are none."
     )
     other_plans = OfferedPlanSchema(source="others", many=True, help_text="The plans to which the owner can change.")
+    example_months = ExampleMonthSchema(source="examples", many=True, help_text=_EXAMPLES)
 
 
 class PlanChangeSchema(ResponseSchema):
@@ -144,7 +164,10 @@ class PublicOfferView(StrictView):
     @extend_schema(operation_id="get_offer", summary="Get the public offer", responses=PublicOfferSchema)
     def get(self, request: Request) -> Response:
         """Return the plans, the seller and the terms, or 404 if nothing is offered. No token is required."""
-        return Response(PublicOfferSchema(get_public_offer()).data)
+        offer = get_public_offer()
+        examples = shop.keep_priced(shop.list_public_cards(offer.plans))
+        content = {"rules": offer.rules, "seller": offer.seller, "plans": offer.plans, "examples": examples}
+        return Response(PublicOfferSchema(content).data)
 
 
 class PlanView(WriteView):

@@ -128,6 +128,11 @@ def list_cards(actor: Actor) -> list[PlanCard]:
     return _make_cards(service.price_plans(plans, buyer, currency), buyer, currency, present=present)
 
 
+def keep_priced(cards: Iterable[PlanCard]) -> list[PlanCard]:
+    """Return the cards whose example is true. Without prices in the buyer's currency, a plan would seem free."""
+    return [card for card in cards if not card.lacks_currency]
+
+
 def load_size_range(organization_id: UUID, limits: PlanTerms) -> SizeRange:
     """Return the sizes of an organization that has these limits. Two queries."""
     return _choose_sizes(list(Size.objects.all()), limits, _load_used_sizes(organization_id))

@@ -35,7 +35,7 @@ from common.errors import Conflict, InvalidRequest
 from provisioning.models import Cluster
 from provisioning.selectors.costs import estimate_organization
 from provisioning.selectors.quota import measure_quota
-from provisioning.selectors.shop import load_limits
+from provisioning.selectors.shop import PlanCard, keep_priced, list_cards, load_limits
 from provisioning.services.validating import spending
 from tenants import audit
 from tenants.actor import Actor
@@ -62,6 +62,12 @@ class PlanOverview:
     acceptance: TermsAcceptance | None = None
     must_accept: bool = False
     others: tuple[PricedPlan, ...] = ()
+    cards: tuple[PlanCard, ...] = ()
+
+    @property
+    def examples(self) -> list[PlanCard]:
+        """The cards that have an example month."""
+        return keep_priced(self.cards)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +105,7 @@ def load_overview(actor: Actor) -> PlanOverview:
         acceptance=service.find_acceptance(key),
         must_accept=not service.has_accepted(key, rules),
         others=tuple(service.price_plans(others, buyer, load_currencies([key])[key])),
+        cards=tuple(list_cards(actor)),
     )
 
 

@@ -51,6 +51,21 @@ def test_each_plan_has_an_example_month_and_a_button(market, client):
     )
 
 
+def test_the_api_has_the_example_months_of_the_cards(market, client, api):
+    offer("dollars")
+    make_price_book("dollars", currency="USD", monthly_fee=900)
+
+    public = client.get("/api/v1/billing/offer").json()["example_months"]
+    own = api(market.sign_up()).get("/api/v1/billing/plan").json()["example_months"]
+
+    assert [(it["plan"], it["currency"], it["total"]) for it in public] == [("free", "EUR", 0), ("team", "EUR", 11980)]
+    assert public[1]["lines"][:2] == [
+        {"title": "Plan Team", "amount": 2900},
+        {"title": "1 cluster: Resilient", "amount": 8030},
+    ]
+    assert own == public
+
+
 def test_unusual_plans_have_true_cards(market, client):
     offer("tiny", max_memory_mib=1)
     make_price_book("tiny", monthly_fee=500)
