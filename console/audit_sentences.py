@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
-from provisioning.workflows.audit_rules import RULES
+from provisioning.workflows.audit_rules import RULES, SERIES_RULES
 
 # What operators can add, change and remove on the operator site, by its name in audit events.
 _OPERATOR_TARGETS = {
@@ -237,7 +237,7 @@ SENTENCES: dict[str, str] = {
     "support_access.opened": "Used support access to read workflows",
     "support_access.revoked": "Revoked support access",
     **{action.audit_action: action.sentence.capitalize() for action in ACTIONS},
-    **{rule.action: rule.sentence for rule in RULES.values()},
+    **{rule.action: rule.sentence for rule in (*RULES.values(), *SERIES_RULES.values())},
 } | {
     f"operator.{kind}.{verb}": f"{verb.capitalize()} {target}"
     for kind, target in _OPERATOR_TARGETS.items()

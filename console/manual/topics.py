@@ -48,6 +48,7 @@ TOPICS = {
     "docs/run/models.md#editing": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (
         "view_start",
+        "view_rerun",
         "view_publish",
         "view_step_action",
         "view_sample",

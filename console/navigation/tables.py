@@ -72,7 +72,7 @@ _PROCESSES = (
         "All instances",
         "view_instances",
         _READ,
-        also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
+        also=("view_instance", "view_start", "view_rerun", "view_step", "view_repair_new", "view_decoder"),
         finder="Instances",
     ),
     NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), section="Decisions", keywords="models dmn"),

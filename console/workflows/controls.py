@@ -117,19 +117,6 @@ def limits_change(page: ViewPage) -> HttpResponse:
 
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.WORKFLOWS_WRITE)
-def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
-    """Confirm that a process is paused or resumed."""
-    process_id = _read_name(page)
-    if page.request.method == "POST":
-        page.change("pause_process" if is_paused else "resume_process", process_id)
-        return _finish(page, f"The process was {'paused' if is_paused else 'resumed'}.")
-    # Only the nodes know each process for certain, and a dry run is how they count its instances.
-    found = page.change("cancel_process_instances", process_id, body={"dry_run": True})
-    return page.render("process_pause", {"name": process_id, "pauses": is_paused, "count": found["count"]})
-
-
-@require_http_methods(["GET", "POST"])
-@view_page(Permission.WORKFLOWS_WRITE)
 def remove(page: ViewPage, noun: str) -> HttpResponse:
     """Confirm the cancellation of a process's instances, or the deletion of the messages with a name."""
     name = _read_name(page)

@@ -12,7 +12,7 @@ from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.plots import plot_activity
 from console.workflows.problems import add_links
 from flowplane_shared.folding import fold
-from provisioning.domain.releases import is_at_least
+from provisioning.domain.releases import Feature, is_at_least
 from provisioning.workflows.calls import ViewTokens
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
@@ -68,7 +68,8 @@ def process_list(page: ViewPage) -> HttpResponse:
     processes = page.query("processes")["items"]
     if page.request.headers.get("HX-Target") == "process-choices":
         return page.render("home/choices", {"processes": sorted(processes, key=lambda it: fold(it["name"]))})
-    return page.render_list("processes", {"processes": processes}, processes)
+    may_select = page.can_use(Feature.LIMITS) and Permission.WORKFLOWS_WRITE in page.actor.permissions
+    return page.render_list("processes", {"processes": processes, "may_select": may_select}, processes)
 
 
 def count_latest_starts(series: Json) -> int:

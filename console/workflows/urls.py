@@ -13,6 +13,7 @@ from console.workflows import (
     load,
     model_forms,
     overview,
+    pauses,
     problems,
     saved_views,
     summaries,
@@ -20,7 +21,7 @@ from console.workflows import (
 )
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
-from console.workflows.manual_actions import publishing, releases, sample_shop, starts, waiting_steps
+from console.workflows.manual_actions import publishing, releases, reruns, sample_shop, starts, waiting_steps
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
@@ -115,10 +116,10 @@ urlpatterns = [
     path(f"{_VIEW}/retention/change", erasures.retention_change, name="view_retention_change"),
     path(f"{_VIEW}/erasures/new", erasures.erasure_new, name="view_erasure_new"),
     path(f"{_VIEW}/erasures/<slug:erasure_id>", erasures.erasure, name="view_erasure"),
-    path(f"{_VIEW}/pause-process", controls.pause, {"is_paused": True}, name="view_pause"),
+    path(f"{_VIEW}/pause-process", pauses.pause, {"is_paused": True}, name="view_pause"),
     path(f"{_VIEW}/release-timers", releases.release_timers, name="view_release_timers"),
     path(f"{_VIEW}/release-backlogs", releases.release_backlogs, name="view_release_backlogs"),
-    path(f"{_VIEW}/resume-process", controls.pause, {"is_paused": False}, name="view_resume"),
+    path(f"{_VIEW}/resume-process", pauses.pause, {"is_paused": False}, name="view_resume"),
     path(f"{_VIEW}/cancel-instances", controls.remove, {"noun": "instance"}, name="view_cancel_instances"),
     path(f"{_VIEW}/delete-messages", controls.remove, {"noun": "message"}, name="view_delete_messages"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
@@ -135,6 +136,7 @@ urlpatterns = [
     path(f"{_VIEW}/business-key/<path:process_id>", business_keys.business_key, name="view_process_key"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),
     path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),
+    path(f"{_VIEW}/instances/<int:key>/variables.json", instance_download.variables_json, name="view_instance_json"),
     path(f"{_VIEW}/decoder", decoder.decoder, name="view_decoder"),
     path(f"{_VIEW}/jobs", lists.jobs, name="view_jobs"),
     path(f"{_VIEW}/connectors", connectors.connector_list, name="view_connectors"),
@@ -143,6 +145,7 @@ urlpatterns = [
     path(f"{_VIEW}/secrets/new", connectors.secret_store, name="view_connector_secret"),
     path(f"{_VIEW}/secrets/<str:secret_name>/delete", connectors.secret_delete, name="view_connector_secret_delete"),
     path(f"{_VIEW}/start", starts.start, name="view_start"),
+    path(f"{_VIEW}/rerun", reruns.rerun, name="view_rerun"),
     path(f"{_VIEW}/publish", publishing.publish, {"kind": "message"}, name="view_publish"),
     path(f"{_VIEW}/broadcast", publishing.publish, {"kind": "signal"}, name="view_publish_signal"),
     path(f"{_VIEW}/waits/<int:wait_key>/<slug:verb>", waiting_steps.act, name="view_step_action"),

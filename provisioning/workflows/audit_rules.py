@@ -223,3 +223,9 @@ RULES = {
     "delete_documents": Rule("cluster.documents_deleted", "Deleted documents", of_response=_count),
     "delete_messages": Rule("cluster.messages_deleted", "Deleted buffered messages", of_response=_count),
 }
+# One event with a count stands for a whole series of such operations.
+SERIES_RULES = {
+    "start_instance": Rule("cluster.instances_rerun", "Ran instances again"),
+    "pause_process": Rule("cluster.processes_paused", "Paused processes"),
+    "resume_process": Rule("cluster.processes_resumed", "Resumed processes"),
+}

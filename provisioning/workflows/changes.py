@@ -118,6 +118,13 @@ def list_permissions(route: ViewRoute) -> list[Permission]:
     return [*map(Permission, route.scopes), *filter(None, [] if route.method == "GET" else [RULES[route.id].needs])]
 
 
+def check_auditable(actor: Actor, cluster: ClusterDetail, action: str) -> None:
+    """Raise now if the database cannot take the audit event, because no rollback undoes a request to a cluster."""
+    with transaction.atomic():
+        audit.record(actor, action=action, target=cluster.row)
+        transaction.set_rollback(True)
+
+
 def _check_name(route: ViewRoute, name: str) -> None:
     for noun in ("repair", "delivery"):
         if f"{{{noun}_id}}" in route.path and not re.fullmatch("[0-9]{1,18}", name):
@@ -162,10 +169,7 @@ def _run(
         else:
             audit.record(actor, action=rule.action, target=cluster.row, changes=changes)
 
-    # No rollback undoes the request. A database that cannot take the audit event must refuse now.
-    with transaction.atomic():
-        audit.record(actor, action=rule.action, target=cluster.row)
-        transaction.set_rollback(True)
+    check_auditable(actor, cluster, rule.action)
     try:
         response = call(is_change=True)
     except OutcomeUnknown:

@@ -101,6 +101,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
         "kind": "search",
         "destination": {"url": "https://search.test"},
     },
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/reruns"): {"instances": ["1"], "request_id": "first"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/process-pauses"): {"process_ids": ["orders"], "is_paused": False},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/sender-keys"): {"name": "shop"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/sources"): {
         "kind": "events",

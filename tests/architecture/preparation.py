@@ -77,6 +77,9 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         if "wait_key" in route.pattern or action == "instances":
             engine.deploy("orders")
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
+        if action in ("rerun", "reruns"):
+            engine.deploy("orders")
+            ids |= {"earlier_key": engine.start("orders")}
         if "/changes/" in route.pattern:
             change_id = engine.add_change()
             ids |= dict.fromkeys(("change_id", "key"), change_id)
@@ -169,6 +172,8 @@ def targets_for(route: Route, ids: dict[str, str]) -> dict[str, Any]:
     """Return the fields of a route that names a prepared object in its body instead of its path."""
     if route.pattern.endswith("/task-changes"):
         return {"tasks": [{"key": ids["key"]}]} if route.is_api else {"task": f"key={ids['key']}"}
+    if key := ids.get("earlier_key"):
+        return {"instances": [key] if route.is_api else key, "request_id": unique("rerun")}
     return {"id": ids["comment_id"]} if "comment_id" in ids else {}
 
 

@@ -16,7 +16,7 @@ from provisioning.policy.kinds import KINDS, MOVE_KINDS
 from provisioning.reconciler.engine_access import CONTINUED_AFTER_LOSS, UNKNOWN_CHANGE
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
-from provisioning.workflows.audit_rules import RULES
+from provisioning.workflows.audit_rules import RULES, SERIES_RULES
 from tenants import audit, mail
 
 ROOT = Path(__file__).parents[2]
@@ -73,7 +73,10 @@ def computed_actions() -> dict[str, list[str]]:
 
 
 def test_every_recorded_action_has_a_sentence() -> None:
-    found, computed = actions_in_source() | {rule.action for rule in RULES.values()}, computed_actions()
+    found, computed = (
+        actions_in_source() | {rule.action for rule in (*RULES.values(), *SERIES_RULES.values())},
+        computed_actions(),
+    )
     found |= {action.audit_action for action in (*ACTIONS, *CONTROLS)} | {UNKNOWN_CHANGE, CONTINUED_AFTER_LOSS}
     assert {name for name in found if "{}" in name} == computed.keys()
     actions = {action for name in found for action in computed.get(name, [name])}

@@ -31,6 +31,9 @@ def run_by_hand(view, shop, text):
         view.expect(200, "POST", "signals", {"name": text, **given}, {"Idempotency-Key": text})
     view.expect(422, "POST", "signals", {"name": text}, {"Idempotency-Key": text})
     view.expect(404, "POST", "instances", {"process_id": text, **given})
+    earlier = view.expect(200, "GET", f"instances?process={process}").json()["items"][0]["key"]
+    rerun = view.expect(200, "POST", "reruns", {"instances": [earlier, "1"], "request_id": text}).json()
+    assert (rerun["count"], len(rerun["failures"])) == (1, 1)
     view.expect(200, "POST", f"processes/{process}/cancellation")
     view.expect(200, "POST", "sample")
     assert view.submit("sample/remove")

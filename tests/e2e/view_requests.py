@@ -39,6 +39,9 @@ CONSOLE_PAGES = (
     "cluster-variables/edit",
     "start",
     "start?like={instance_key}",
+    "rerun?process={process_id}&variable=order.customer%3D{variable}",
+    "instances/{instance_key}/variables.json",
+    "instances/{instance_key}/variables.json?name=order",
     "publish?name={message_name}&key={correlation_key}",
     "broadcast?name={request_text}",
     "sample",
@@ -70,6 +73,7 @@ CONSOLE_PAGES = (
     "performance-settings/{process_id}",
     "matches?q={variable}",
     "pause-process?name={process_id}",
+    "pause-process?name={process_id}&name={request_text}",
     "release-timers?process={process_id}&element={request_text}",
     "release-backlogs?process={process_id}&element={request_text}",
     "cancel-instances?name={process_id}",
@@ -133,6 +137,7 @@ QUESTIONS = (
     "processes/{process_id}/performance.csv?table=slowest",
     "processes/{process_id}/performance-settings",
     "instances/{instance_key}/variables",
+    "instances/{instance_key}/current-variables",
     "instances/{instance_key}/variables?search={request_text}",
     "incidents?process={process_id}&instance={instance_key}",
     "jobs?type={job_type}&worker={worker_name}",
@@ -357,6 +362,8 @@ class ViewRequests:
     def _use_controls(self, text):
         self.expect(200, "POST", "processes/{process_id}/pause")
         assert self.submit("resume-process?name={process_id}")
+        both = {"process_ids": [self._names["process_id"], text], "is_paused": False}
+        assert self.expect(200, "POST", "process-pauses", both).json()["failures"][0]["id"] == text
         self.expect(200, "POST", "timers/release", {"process_id": self._names["process_id"], "element_id": text})
         self.expect(200, "POST", "backlogs/release", {"process_id": self._names["process_id"], "element_id": text})
         assert self.submit("release-timers?process={process_id}&element={request_text}")

@@ -3,17 +3,32 @@
   const root = document.documentElement;
   const finder = document.getElementById("finder");
 
-  const copy = async (button) => {
-    const source = document.getElementById(button.dataset.copy);
-    const label = button.querySelector("[data-copy-label]");
+  const fetchText = async (url) => {
+    const response = await fetch(url, { redirect: "error", cache: "no-store" });
+    if (!response.ok) throw new Error(response.statusText);
+    return new Blob([await response.text()], { type: "text/plain" });
+  };
+
+  // A button copies the element that it names. A link copies what it leads to, or else opens it.
+  const copy = async (control) => {
+    const source = document.getElementById(control.dataset.copy);
+    const label = control.querySelector("[data-copy-label]");
+    control.dataset.label ??= label.textContent;
     try {
-      await navigator.clipboard.writeText(source.textContent);
+      // Safari allows the write only during the click, so it gets the promise of the text.
+      if (control.href) await navigator.clipboard.write([new ClipboardItem({ "text/plain": fetchText(control.href) })]);
+      else await navigator.clipboard.writeText(source.textContent);
       label.textContent = "Copied";
     } catch {
+      if (control.href) {
+        location.assign(control.href);
+        return;
+      }
+      source.closest("details")?.setAttribute("open", "");
       getSelection().selectAllChildren(source);
       label.textContent = "Selected";
     }
-    setTimeout(() => { label.textContent = "Copy"; }, 2000);
+    setTimeout(() => { label.textContent = control.dataset.label; }, 2000);
   };
 
   // Switching back to the system's theme forgets the choice, so the console follows the system again.
@@ -49,7 +64,10 @@
     const { target } = event;
     closeMenusOutside(target);
     if (target === finder) finder.close(); // The click was on the backdrop.
-    if (target.closest("[data-copy]")) copy(target.closest("[data-copy]"));
+    if (target.closest("[data-copy]")) {
+      event.preventDefault();
+      copy(target.closest("[data-copy]"));
+    }
     if (target.closest("[data-switch-theme]")) switchTheme();
     if (target.closest("[data-switch-letters]")) switchLetters();
     if (target.closest("[data-open-finder]")) {

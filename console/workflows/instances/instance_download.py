@@ -1,4 +1,4 @@
-"""The list of instances as a file."""
+"""The list of instances, and an instance's variables, as files."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from django.views.decorators.http import require_GET
 from common.errors import InvalidRequest
 from console.context import reader_zone
 from console.workflows.instances.filters import InstanceFilterForm
-from console.workflows.page import ViewPage, view_page
+from console.workflows.page import ViewPage, read_key, view_page
 from provisioning.workflows.download import download_instances
+from provisioning.workflows.variables import read_value, read_variables
 
 
 @require_GET
@@ -24,3 +25,16 @@ def instances_csv(page: ViewPage) -> HttpResponse:
     if columns := page.request.GET.getlist("column"):
         wanted["column"] = columns
     return download_instances(page.actor, page.cluster, wanted)
+
+
+@require_GET
+@view_page()
+def variables_json(page: ViewPage, key: int) -> HttpResponse:
+    """Send the instance's variables for a copy button, or only the value of the one with this `name` and `scope`."""
+    query = page.request.GET
+    if "name" in query:
+        scope_key = read_key(query.get("scope", str(key)))
+        text = read_value(page.actor, page.cluster, key, query["name"], str(scope_key))
+    else:
+        text = read_variables(page.actor, page.cluster, key)
+    return HttpResponse(text, content_type="application/json")

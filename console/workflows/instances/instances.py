@@ -33,6 +33,7 @@ from console.workflows.sample_order import SAMPLE_PROCESS, find_first_order
 from console.workflows.search import Search
 from console.workflows.values import present_value
 from provisioning.domain.releases import Feature
+from tenants.roles import Permission
 
 _TIMELINE_LENGTH = "200"
 # More variables than these get a search field.
@@ -141,7 +142,12 @@ def _select_variables(page: ViewPage, key: int, first_page: Json) -> Json:
     found = first_page
     if search or cursor:
         found = page.query("instances", key, "variables", cursor=cursor, search=search)
-    return found | {"search": search, "offers_search": can_search and len(first_page["items"]) > _FEW_VARIABLES}
+    has_local = any(it["is_local"] for it in (*first_page["items"], *found["items"]))
+    return found | {
+        "has_local": has_local,
+        "search": search,
+        "offers_search": can_search and len(first_page["items"]) > _FEW_VARIABLES,
+    }
 
 
 def _render_list(
@@ -189,6 +195,8 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]
         actions += ["retry_now", "move_timer", "suspend", "resume"]
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
+    if found["items"] and page.may_run and Permission.VARIABLES_READ in page.actor.permissions:
+        repairs["rerun"] = page.url("rerun", **wanted)
     # The selected rows take the place of `key`.
     kept = [
         (name, value)

@@ -68,6 +68,11 @@ def read_content(route: ViewRoute, request: Request) -> Json:
     return read_body(make_kinds(route)[read_body(any_kind, request)["kind"]], request)
 
 
+def make_key_field() -> Any:
+    """Return the field for a key in a body that the contract does not describe."""
+    return _make_text(_KEY, {})
+
+
 def _make_field(member: Json, **options: Any) -> Any:
     options |= {"help_text": member.get("description"), "allow_null": member.get("nullable", False)}
     match member:

@@ -9,8 +9,10 @@ from provisioning.api.view.download import InstanceDownloadView, PerformanceDown
 from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
+from provisioning.api.view.series import ProcessPausesView, RerunView
 from provisioning.api.view.task_members import TaskColleaguesView, TaskMailsView
 from provisioning.api.view.undo import UndoView
+from provisioning.api.view.variables import CurrentVariablesView
 from provisioning.workflows.contract import ROUTES
 
 urlpatterns = [
@@ -18,8 +20,11 @@ urlpatterns = [
     path("changes/<str:change_id>/undo", UndoView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
+    path("instances/<str:instance_key>/current-variables", CurrentVariablesView.as_view()),
+    path("process-pauses", ProcessPausesView.as_view()),
     path("processes/<str:process_id>/performance.csv", PerformanceDownloadView.as_view()),
     path("metrics", MetricsView.as_view(), name="cluster-metrics"),
+    path("reruns", RerunView.as_view()),
     path("resources/<str:resource_key>/promotion", PromotionView.as_view()),
     path("task-colleagues", TaskColleaguesView.as_view()),
     path("task-mails", TaskMailsView.as_view()),
