@@ -19,9 +19,9 @@ from console.workflows import (
     summaries,
     uploads,
 )
-from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
+from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists, reruns
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
-from console.workflows.manual_actions import publishing, releases, reruns, sample_shop, starts, waiting_steps
+from console.workflows.manual_actions import publishing, releases, sample_shop, starts, waiting_steps
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
