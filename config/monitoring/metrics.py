@@ -21,8 +21,9 @@ from common.errors import NotPermitted
 from config.monitoring.health import measure_wait
 from provisioning import workqueue
 from provisioning.clock.states import load_job_states
-from provisioning.domain.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
+from provisioning.domain.enums import OPEN_STATES, BackupState, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
+from provisioning.models.condition_filters import IS_AVAILABLE, IS_STALLED
 from provisioning.monitoring import installation
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.survey import load_survey
@@ -74,10 +75,6 @@ class RowCounts(Collector):
             yield from family()
 
 
-def _has_condition(condition: ConditionType) -> Q:
-    return Q(conditions__contains=[{"type": condition.value, "status": ConditionStatus.TRUE.value}])
-
-
 def _clusters() -> Iterator[Metric]:
     family = GaugeMetricFamily(
         "flowplane_clusters",
@@ -86,9 +83,7 @@ def _clusters() -> Iterator[Metric]:
     )
     rows = (
         Cluster.objects.managed()
-        .annotate(
-            is_available=_has_condition(ConditionType.AVAILABLE), is_stalled=_has_condition(ConditionType.STALLED)
-        )
+        .annotate(is_available=IS_AVAILABLE, is_stalled=IS_STALLED)
         .values("lifecycle", "is_available", "is_stalled")
         .annotate(count=Count("pk"))
         .order_by("lifecycle", "is_available", "is_stalled")

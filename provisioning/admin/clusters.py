@@ -33,6 +33,7 @@ from provisioning.domain.steps import declaration_of_step
 from provisioning.errors import Unmanaged
 from provisioning.former.details import former_engine_table
 from provisioning.models import Backup, Cluster, Operation
+from provisioning.models.condition_filters import has_condition
 from provisioning.monitoring import readings
 from provisioning.monitoring.operator_alerts import problem_of
 from provisioning.monitoring.survey import MAX_KEYS
@@ -61,7 +62,7 @@ class ConditionFilter(admin.SimpleListFilter):
         """Return the clusters whose condition has the selected status."""
         if not self.value():
             return queryset
-        return queryset.filter(conditions__contains=[{"type": self.condition.value, "status": self.value()}])
+        return queryset.filter(has_condition(self.condition, self.value()))
 
 
 class AvailableFilter(ConditionFilter):

@@ -16,8 +16,8 @@ from django.db.models.functions import Now, Random, RowNumber
 
 from provisioning import trust, workqueue
 from provisioning.backends.engine.endpoint import find_client_failure
-from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.models import Cluster
+from provisioning.models.condition_filters import IS_UNAVAILABLE
 from provisioning.monitoring import kept
 from provisioning.monitoring.operator_alerts import EDGE_FIGURES, expected_to_serve
 
@@ -30,7 +30,6 @@ REFUSALS_SHOWN = timedelta(minutes=2)
 _RECENT_REFUSAL_SECONDS = 60
 _REFUSAL = re.compile(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,12});")
 _TIMEOUT_SECONDS = 3.0
-_UNAVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.FALSE}]
 
 
 class EdgeLoad(NamedTuple):
@@ -86,9 +85,7 @@ def probe_edges() -> dict[str, list[bool]]:
     """Return whether connections reach a few clusters of each region whose edge this process can reach."""
     if not ((settings.EDGE_CHECK or settings.INTERNAL_EDGES) and trust.read_certificates(settings.CA_CERT_FILE)):
         return {}
-    rows = (
-        expected_to_serve(Cluster.objects.named()).exclude(conditions__contains=_UNAVAILABLE).exclude(endpoint_grpc="")
-    )
+    rows = expected_to_serve(Cluster.objects.named()).exclude(IS_UNAVAILABLE).exclude(endpoint_grpc="")
     # A connection would wake a sleeper, and its team would pay for that.
     rows = rows.filter(is_asleep=False)
     if not settings.EDGE_CHECK:

@@ -58,6 +58,7 @@ from provisioning.models import (
     Release,
     SanctionCase,
 )
+from provisioning.models.condition_filters import IS_AVAILABLE, IS_STALLED, LACKS_NODE, has_condition
 from provisioning.monitoring import capacity, installation, kept, keys, stores
 from provisioning.policy.kinds import MOVE_KINDS, RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
@@ -122,9 +123,7 @@ def _pending_action_of(row: Cluster) -> str:
     return _message_of(row, ConditionType.UP_TO_DATE)
 
 
-_STALLED = [{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}]
-_AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
-IS_UNMANAGEABLE = Q(conditions__contains=[{"type": ConditionType.MANAGEABLE, "status": ConditionStatus.FALSE}])
+IS_UNMANAGEABLE = has_condition(ConditionType.MANAGEABLE, ConditionStatus.FALSE)
 
 
 def _open_operation() -> QuerySet[Operation]:
@@ -139,18 +138,17 @@ def expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
     # A cluster that is being resumed has no `unavailable_since` until a worker has observed it.
     pause_start = Coalesce(OuterRef("unavailable_since"), "created_at", output_field=DateTimeField())
     pausing = _open_operation().alias(pause_start=pause_start).filter(pause_start__gt=Now() - MAX_PLANNED_PAUSE)
-    is_expected = Q(conditions__contains=_AVAILABLE) | Q(is_announced_unhealthy=True) | ~Exists(pausing)
+    is_expected = IS_AVAILABLE | Q(is_announced_unhealthy=True) | ~Exists(pausing)
     return rows.managed().filter(is_expected, lifecycle=Lifecycle.RUNNING, was_healthy=True)
 
 
 def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
-    return expected_to_serve(rows).exclude(conditions__contains=_AVAILABLE)
+    return expected_to_serve(rows).exclude(IS_AVAILABLE)
 
 
 def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters that serve without one of their nodes. The next failure may stop them."""
-    lacks_node = Q(conditions__contains=[{"type": ConditionType.NODES_HEALTHY}])
-    return expected_to_serve(rows).filter(lacks_node, conditions__contains=_AVAILABLE)
+    return expected_to_serve(rows).filter(LACKS_NODE, IS_AVAILABLE)
 
 
 def _revocation_overdue(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -175,9 +173,9 @@ def _failing(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     """Select serving clusters whose upkeep or open operation keeps failing."""
     failing = expected_to_serve(rows).filter(
         ~Exists(_open_operation().filter(error_code=InMaintenance.code)),
+        IS_AVAILABLE,
         failures__gte=FAILURES_IN_A_ROW,
         pause_reason="",
-        conditions__contains=_AVAILABLE,
     )
     return failing.annotate(operation_error=Subquery(_open_operation().values("error_message")[:1]))
 
@@ -188,13 +186,13 @@ def _restarting(rows: ClusterQuerySet) -> QuerySet[Cluster]:
 
 
 def _losing_history(rows: ClusterQuerySet) -> ClusterQuerySet:
-    is_lost = Q(conditions__contains=[{"reason": HistoryState.LOST}])
-    return rows.managed().filter(is_lost | Q(conditions__contains=[{"reason": HistoryState.PAUSED}]))
+    is_lost = has_condition(reason=HistoryState.LOST)
+    return rows.managed().filter(is_lost | has_condition(reason=HistoryState.PAUSED))
 
 
 def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters whose certificate is in its last third or damaged. Normally it is reissued within seconds."""
-    drifted = rows.managed().filter(conditions__contains=[{"reason": "RepairDrift"}])
+    drifted = rows.managed().filter(has_condition(reason="RepairDrift"))
     return drifted.filter(conditions__icontains=CERTIFICATE_DRIFT)
 
 
@@ -299,18 +297,16 @@ OPERATOR_ALERTS = {
     "refusing": OperatorAlert(
         "Refusing clients at a limit",
         Cluster,
-        lambda rows: rows.managed().filter(conditions__contains=[{"type": ConditionType.CLIENTS_ADMITTED}]),
+        lambda rows: rows.managed().filter(has_condition(ConditionType.CLIENTS_ADMITTED)),
         lambda row: _message_of(row, ConditionType.CLIENTS_ADMITTED),
     ),
     "small_disk": OperatorAlert(
         "Disk smaller than its size",
         Cluster,
-        lambda rows: rows.managed().filter(conditions__contains=[{"type": ConditionType.DISKS_SIZED}]),
+        lambda rows: rows.managed().filter(has_condition(ConditionType.DISKS_SIZED)),
         lambda row: _message_of(row, ConditionType.DISKS_SIZED),
     ),
-    "stalled": OperatorAlert(
-        "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of
-    ),
+    "stalled": OperatorAlert("Stalled", Cluster, lambda rows: rows.managed().filter(IS_STALLED), problem_of),
     "failing": OperatorAlert(
         "Repairs failing", Cluster, _failing, lambda row: row.operation_error or _pending_action_of(row)
     ),
@@ -318,7 +314,7 @@ OPERATOR_ALERTS = {
     "archive": OperatorAlert(
         "Archive behind",
         Cluster,
-        lambda rows: rows.managed().filter(conditions__contains=[{"reason": conditions.ARCHIVE_FAILING}]),
+        lambda rows: rows.managed().filter(has_condition(reason=conditions.ARCHIVE_FAILING)),
         problem_of,
         is_urgent=True,
     ),

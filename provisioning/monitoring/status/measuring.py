@@ -18,8 +18,9 @@ from django.db.models.functions import Now
 
 from provisioning import conditions
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.domain.enums import BackupState, ConditionStatus, ConditionType
+from provisioning.domain.enums import BackupState
 from provisioning.models import Backup, Cluster, Region
+from provisioning.models.condition_filters import IS_AVAILABLE, IS_UNAVAILABLE, has_condition
 from provisioning.monitoring.edges import probe_edges
 from provisioning.monitoring.operator_alerts import IS_UNMANAGEABLE, expected_to_serve
 
@@ -111,14 +112,9 @@ def _judge(total: int, observed: int, failing: int) -> ServiceHealth:
     return ServiceHealth.OPERATIONAL if 2 * observed > total else ServiceHealth.UNKNOWN
 
 
-def _is_available(status: ConditionStatus) -> Q:
-    return Q(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": status}])
-
-
 def _count_clusters() -> dict[str, Any]:
     # A watched cluster is observed rarely, so its conditions hold until its next observation is overdue.
-    is_unavailable = _is_available(ConditionStatus.FALSE)
-    is_observed = (_is_available(ConditionStatus.TRUE) | is_unavailable) & ~Q(due_at__lt=Now() - MAX_AGE)
+    is_observed = (IS_AVAILABLE | IS_UNAVAILABLE) & ~Q(due_at__lt=Now() - MAX_AGE)
     is_silent = (
         Q(reading__read_at__gt=F("observed_at"), reading__nodes__contains=[{"status": NodeStatus.NO_RESPONSE}])
         & Q(reading__read_at__gt=Now() - MAX_AGE, is_asleep=False)
@@ -128,7 +124,7 @@ def _count_clusters() -> dict[str, Any]:
     is_protected = Q(archive_days__gt=0) | Q(backup_every_hours__gt=0)
     finished = Backup.objects.taken().filter(cluster=OuterRef("pk"), finished_at__gt=Now() - timedelta(hours=1))
     is_failing = (
-        Q(conditions__contains=[{"reason": conditions.ARCHIVE_FAILING}])
+        has_condition(reason=conditions.ARCHIVE_FAILING)
         | Q(last_backup=BackupState.FAILED)
         | Q(pk__in=Cluster.objects.backup_overdue().values("pk"))
     )
@@ -139,7 +135,7 @@ def _count_clusters() -> dict[str, Any]:
         .annotate(
             total=Count("pk"),
             observed=Count("pk", filter=is_observed),
-            down=Count("pk", filter=(is_observed & is_unavailable) | is_silent),
+            down=Count("pk", filter=(is_observed & IS_UNAVAILABLE) | is_silent),
             protected=Count("pk", filter=is_protected),
             protected_observed=Count("pk", filter=is_protected & is_observed),
             failing=Count("pk", filter=is_protected & is_observed & is_failing),

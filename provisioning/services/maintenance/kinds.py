@@ -11,6 +11,7 @@ from provisioning.conditions import ARCHIVE_FAILING
 from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Operation, PendingMaintenance
+from provisioning.models.condition_filters import has_condition
 from provisioning.policy.maintenance import MaintenanceKind
 from provisioning.policy.waves import FleetState
 from provisioning.selectors import load_situation
@@ -21,11 +22,11 @@ from tenants.actor import Actor
 
 def is_serving(path: str = "cluster__") -> Q:
     """Return the filter for rows whose cluster, at the end of this lookup path, runs and is available."""
-    available = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
-    return Q((f"{path}lifecycle", Lifecycle.RUNNING), (f"{path}conditions__contains", available))
+    is_available = has_condition(ConditionType.AVAILABLE, ConditionStatus.TRUE, path=path)
+    return Q((f"{path}lifecycle", Lifecycle.RUNNING)) & is_available
 
 
-IS_ARCHIVE_FAILING = Q(cluster__conditions__contains=[{"reason": ARCHIVE_FAILING}])
+IS_ARCHIVE_FAILING = has_condition(reason=ARCHIVE_FAILING, path="cluster__")
 # An archive that already fails would count against the new release. An urgent upgrade may be what repairs it.
 _CAN_BE_JUDGED = ~IS_ARCHIVE_FAILING | Q(member__upgrade__is_urgent=True)
 # A fleet upgrade that is complete may still wait for suspended clusters.
