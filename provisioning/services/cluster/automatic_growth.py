@@ -13,7 +13,7 @@ from datetime import timedelta
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import F, Q
+from django.db.models import Exists, F, OuterRef, Q
 from django.db.models.functions import Now
 
 from billing.errors import ApprovalRequired, CardRequired, InArrears, LimitReached, TermsNotAccepted
@@ -21,11 +21,11 @@ from billing.pricing.periods import Period
 from billing.selectors.budgets import list_armed_budgets
 from common.errors import ControlPlaneError
 from provisioning.domain import sizing
-from provisioning.domain.enums import OPEN_STATES, OperationKind, OperationState
+from provisioning.domain.enums import OPEN_STATES, OperationKind, OperationState, StepKind
 from provisioning.domain.sizing import GROWTH_ACTOR, GROWTH_PERCENT, MIB_PER_GIB, WATCH_PERCENT, Obstacle, Resource
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import OperationInProgress
-from provisioning.models import Cluster, Operation, Size
+from provisioning.models import Cluster, Operation, OperationStep, Size
 from provisioning.models.clusters import HAS_CEILING, ClusterQuerySet
 from provisioning.policy.confirmations import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
@@ -47,6 +47,7 @@ _PARALLEL = {OperationKind.EXPAND_DISK: 50, OperationKind.RESIZE: PARALLEL_RESTA
 # The pause after an attempt that has failed or was cancelled. A resize that fails may restart the engine twice.
 _RETRY_AFTER = {OperationKind.EXPAND_DISK: timedelta(hours=1), OperationKind.RESIZE: timedelta(hours=6)}
 _MAX_READING_AGE = timedelta(minutes=5)
+_RESTART_STEPS = (StepKind.STOP_ENGINE, StepKind.ROLLING_RESTART)
 
 
 def grow_due() -> None:
@@ -156,14 +157,18 @@ def _count_recent_enlargements(row: Cluster) -> int:
     """Count the operations that have enlarged the volumes within `EXPANSION_WINDOW`, whatever their kind."""
     ended = row.operations.exclude(finished_at=None).order_by("finished_at")
     in_window = Q(finished_at__gt=Now() - sizing.EXPANSION_WINDOW)
-    operations = ended.filter(changes__has_any_keys=["disk_mib", "plan_type"]).annotate(is_recent=in_window)
+    operations = ended.filter(changes__has_any_keys=["disk_mib", "plan_type"])
+    # A resize enlarges the volumes before it restarts a node, and its rollback leaves them as they are.
+    restarts = OperationStep.objects.filter(operation=OuterRef("pk"), kind__in=_RESTART_STEPS, attempts__gt=0)
+    is_certain = Q(state=OperationState.SUCCEEDED) | Exists(restarts)
+    operations = operations.annotate(is_recent=in_window, has_enlarged=is_certain)
     disk_of_size = dict(Size.objects.values_list("pk", "disk_mib"))
     count = 0
     largest_mib = 0
-    for changes, state, is_recent in operations.values_list("changes", "state", "is_recent"):
+    for changes, has_enlarged, is_recent in operations.values_list("changes", "has_enlarged", "is_recent"):
         before_mib, after_mib = changes.get("disk_mib") or [disk_of_size.get(slug) for slug in changes["plan_type"]]
         # The disk of an operation that has failed or was cancelled may have arrived all the same.
-        if not after_mib or (state != OperationState.SUCCEEDED and after_mib > row.disk_mib):
+        if not after_mib or (not has_enlarged and after_mib > row.disk_mib):
             continue
         # A creation has no disk before it, and a volume never shrinks with its size.
         if is_recent and before_mib and after_mib > max(before_mib, largest_mib):

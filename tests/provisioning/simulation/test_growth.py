@@ -102,6 +102,21 @@ def test_a_resize_counts_among_the_daily_changes_if_it_has_enlarged_the_volume(w
     assert world.row.disk_mib == factor * disk_mib
 
 
+def test_a_resize_that_was_rolled_back_counts_among_the_daily_changes(world):
+    start(world, max_disk_gib=64)
+    node = world.engine.nodes[0]
+    node.fault = NodeFault.CANNOT_START
+    resize = world.finish(services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="small-plus"))
+    node.fault = None
+    world.run(300)
+    assert (resize.state, world.row.size_id, world.row.disk_mib) == ("failed", "micro", 1024)
+
+    world.engine.needed_disk_mib = 800
+    watch(world, 2, 240)
+
+    assert world.row.disk_mib == 4 * 1024
+
+
 def test_a_day_after_an_expansion_the_disk_only_doubles_again(world):
     start(world, max_disk_gib=64)
     world.engine.needed_disk_mib = 800
