@@ -3,6 +3,7 @@
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from urllib.request import urlopen
 
@@ -11,6 +12,7 @@ import pytest
 from common.errors import Temporary
 from provisioning.backends.kubernetes.checks.zone_checks import ZONE_CHECKS
 from provisioning.backends.kubernetes.objects.names import cluster_of_namespace, namespace_of
+from provisioning.backends.kubernetes.reservation import SCHEDULING_SECONDS
 from provisioning.domain.operator_notes import with_plain_notes, without_notes
 from provisioning.domain.sleep import Room
 from provisioning.domain.spec import Lifecycle
@@ -283,6 +285,28 @@ def test_values_are_found_to_lack_a_sleepers_zone_until_their_pool_has_a_machine
     region.add_machine("y", 3000, pool="second")
     wait_until(lambda: stranded not in with_retries(backend.find_lacking_zones))
     region.cluster.kubectl("delete", "namespace", ZONE_CHECKS, "--ignore-not-found")
+
+
+def test_a_refused_pod_neither_passes_nor_fails_the_check_of_its_zone(region):
+    region.add_machine("z", 3000)
+    (sleeper,) = region.add_sleepers("z")
+    wait_until(lambda: region.cluster.get(f"pv/{sleeper}")["status"]["phase"] == "Bound")
+    region.cluster.kubectl("delete", "namespace", ZONE_CHECKS, "--ignore-not-found")
+    region.cluster.kubectl("create", "namespace", ZONE_CHECKS)
+    checks = region.cluster.inside(ZONE_CHECKS)
+    checks.kubectl("create", "quota", "no-pods", "--hard=pods=0")
+    backend = region.backend_with({"scheduling": {"nodeSelector": {"pool": "absent"}}})
+    with suppress(Temporary):
+        backend.find_lacking_zones()
+    wait_until(lambda: checks.get("events", "--field-selector=reason=FailedCreate")["items"])
+    time.sleep(SCHEDULING_SECONDS + 2)
+
+    with pytest.raises(Temporary, match="not tried every zone"):
+        backend.find_lacking_zones()
+
+    checks.kubectl("delete", "quota", "no-pods")
+    wait_until(lambda: with_retries(backend.find_lacking_zones).get(cluster_of_namespace(sleeper)) == "z")
+    region.cluster.kubectl("delete", "namespace", ZONE_CHECKS)
 
 
 def test_the_waker_may_write_nothing_but_placeholders(region, accounts):
