@@ -265,6 +265,14 @@ class HasStartSettings(Protocol):
 
 
 @runtime_checkable
+class KeepsEarlierSettings(Protocol):
+    """A backend that starts a cluster with its own earlier settings until the present ones have been tried."""
+
+    def store_settings(self) -> None:
+        """Store the present settings in the region, for the time after the next change."""
+
+
+@runtime_checkable
 class HasZones(Protocol):
     """A backend whose volumes may be out of reach of the machines that its settings select."""
 

@@ -193,7 +193,8 @@ class DesiredCluster:
         is_revoking: a revocation of all tokens is open.
         expanded_disk_mib: each node's disk, if that is more than the size's. A change restarts nothing.
         tried_settings: the digest of the region's last settings with which a node has served, and could in this
-            cluster's zones. Other settings reach it only with a node that starts anyway. None: all count as tried.
+            cluster's zones. Other settings reach it only if it cannot start with its own. None: all count as tried.
+        tries_settings: its open restart is meant to give it the region's present settings, tried or not.
         unsuited_settings: the digest of settings that are known to select no machine in a zone of this cluster.
     """
 
@@ -232,6 +233,7 @@ class DesiredCluster:
     is_revoking: bool = False
     expanded_disk_mib: int = 0
     tried_settings: str | None = None
+    tries_settings: bool = False
     unsuited_settings: str | None = None
 
     @property

@@ -19,6 +19,7 @@ from provisioning.domain.enums import (
     Condition,
     ConditionStatus,
     ConditionType,
+    OperationKind,
     StepKind,
 )
 from provisioning.domain.health import Health, assess
@@ -29,7 +30,7 @@ from provisioning.domain.spec import (
 )
 from provisioning.domain.start_backoff import StartBackoff
 from provisioning.models import Backup, Cluster, Operation, OperationStep
-from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.models.operations import IS_AUTOMATIC_RESTART, IS_SIDE_OPERATION
 from provisioning.policy.declaration import Declaration, Undo
 from provisioning.policy.kinds import RELEASE_CHANGES, ROLLOUT_TIMEOUT, declaration_of
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
@@ -164,7 +165,7 @@ def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
 def build_reconcile_input(row: Cluster) -> ReconcileInput:
     """Build the inputs from a row that `claim` returned, or one with its annotations.
 
-    Only a resize and side operations need a query.
+    Only a resize, a restart and side operations need a query.
     """
     annotated: Any = row  # the annotations are invisible to the type checker
     desired = desired_of(
@@ -184,6 +185,9 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         tried_settings=_find_tried_settings(row),
         unsuited_settings=row.region.settings_checked_for_zones if row.lacking_zone else None,
     )
+    if situation.operation == OperationKind.RESTART:
+        is_automatic = row.operations.filter(IS_AUTOMATIC_RESTART, pk=annotated.open_operation_id).exists()
+        desired = replace(desired, tries_settings=is_automatic)
     declared = declaration_of(situation.operation)
     if declared.changes_size or (situation.operation and row.previous_size_id):
         desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))

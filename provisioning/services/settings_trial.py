@@ -11,20 +11,18 @@ from django.db.models.functions import Now
 
 from provisioning import executor
 from provisioning.backends.base import ClusterBackend, HasStartSettings
-from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationState
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.models import Operation, Region
+from provisioning.models.condition_filters import has_condition
+from provisioning.models.operations import IS_AUTOMATIC_RESTART
 
-# Operations and the audit trail name one of these as the actor, and so say why.
-NEW_STORE = "Flowplane (new backup store)"
-NEW_SETTINGS = "Flowplane (new region settings)"
-IS_AUTOMATIC = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
 IS_OPEN = Q(state__in=OPEN_STATES)
 # A failed restart counts until the cluster is up to date, or is restarted or changed again.
 HAS_STALLED = Q(
+    has_condition(ConditionType.UP_TO_DATE, ConditionStatus.FALSE, path="cluster__"),
     state=OperationState.FAILED,
     spec_generation=F("cluster__spec_generation"),
-    cluster__conditions__contains=[{"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.FALSE}],
 )
 
 
@@ -56,7 +54,7 @@ def query_unfinished(region: Region) -> QuerySet[Operation]:
     has_stalled = HAS_STALLED
     if region.settings_changed_at:
         has_stalled &= Q(finished_at__gte=region.settings_changed_at)
-    return Operation.objects.filter(IS_AUTOMATIC, IS_OPEN | has_stalled, cluster__region=region)
+    return Operation.objects.filter(IS_AUTOMATIC_RESTART, IS_OPEN | has_stalled, cluster__region=region)
 
 
 def is_holding_back_restarts(region: Region) -> bool:

@@ -41,6 +41,7 @@ from provisioning.backends.kubernetes.data_checks import (
     require_safe_restart,
     require_safe_start,
 )
+from provisioning.backends.kubernetes.earlier_values import EarlierValues
 from provisioning.backends.kubernetes.failed_starts import FailedStarts
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
@@ -103,8 +104,9 @@ class KubernetesBackend:
         self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
         self.store_access = KubernetesStoreAccess(self._api, settings)
+        self._earlier_values = EarlierValues(self._api, settings)
         self._writer = ClusterWriter(
-            self._api, settings, self.store_access, lambda: self._charts, lambda: self._authority
+            self._api, settings, self.store_access, lambda: self._charts, lambda: self._authority, self._earlier_values
         )
         self.probes = KubernetesProbes(self._api, settings, lambda: self._charts)
         self.former = FormerHook.KUBERNETES_ENGINES(self._api)
@@ -161,6 +163,10 @@ class KubernetesBackend:
         """See `HasStartSettings`."""
         return digest_settings(None, {"start": self._settings.start_digest, "values": self._settings.values})
 
+    def store_settings(self) -> None:
+        """See `KeepsEarlierSettings` and `earlier_values`."""
+        self._earlier_values.store_present()
+
     def find_lacking_zones(self) -> Mapping[UUID, str]:
         """See `HasZones` and `zone_checks`."""
         return find_lacking_zones(self._api, lambda: self._charts, self._settings)
@@ -210,7 +216,8 @@ class KubernetesBackend:
         grows = workload.grows_to(desired)
         placed = {node_id: pod for node_id, pod in workload.pods.items() if (pod.machine if grows else pod.is_ready)}
         pod = next((pod for node_id, pod in placed.items() if node_id in node_ids), Pod({}))
-        rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
+        charts = self._writer.choose_charts(desired, workload)
+        rendered = charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
         added = max(0, desired.size.nodes - len(placed)) if grows else 0
         sets = {cell_in(obj): obj for obj in rendered if obj["kind"] == STATEFUL_SET.name}
         by_kind = {obj["kind"]: obj for obj in rendered} | {STATEFUL_SET.name: sets[cell_in(pod.raw)]}
@@ -317,7 +324,7 @@ class KubernetesBackend:
             return
         if workload.has_unrecorded_data(desired):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
-            sets = self._charts.render_stateful_sets(workload.render_input(desired))
+            sets = self._writer.choose_charts(desired, workload).render_stateful_sets(workload.render_input(desired))
             apply.apply_objects(self._api, fenced, apply.finalize(sets, workload, starts=workload.starts))
             return
         self._prune(fenced, self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1)))

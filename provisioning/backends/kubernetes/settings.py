@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from common.errors import Permanent
 from provisioning.backends.engine.start_settings import digest_settings
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.kubernetes.objects.names import SYSTEM
-from provisioning.backends.kubernetes.objects.values import value_at
+from provisioning.backends.kubernetes.objects.values import is_set, value_at
 from provisioning.errors import ReleaseUnavailable
 
 # The former engine's image. It was the default in earlier Flowplane releases, so installations may still have it set.
@@ -47,6 +48,7 @@ _POD_VALUES = (
     "scheduling",
     "size.cpuMillis",
 )
+_ENGINE_IMAGE = "engineImage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,8 +102,30 @@ class KubernetesSettings:
     start_digest: str = field(init=False)
 
     def __post_init__(self) -> None:
-        values = {path: value_at(self.values, path) for path in _POD_VALUES}
-        object.__setattr__(self, "start_digest", digest_settings(self.store, {**values, "engineImage": self.image}))
+        object.__setattr__(self, "start_digest", digest_settings(self.store, self.pod_values))
+
+    @property
+    def pod_values(self) -> dict[str, Any]:
+        """The values that shape an engine's pod, by their paths. One that is not set is left out."""
+        values = {path: value_at(self.values, path) for path in _POD_VALUES if is_set(self.values, path)}
+        return {**values, _ENGINE_IMAGE: self.image}
+
+    def with_pod_values(self, pod_values: Mapping[str, Any]) -> KubernetesSettings:
+        """Return these settings with the `pod_values` of others."""
+        values = deepcopy(dict(self.values))
+        for path in _POD_VALUES:
+            if path not in pod_values and not is_set(values, path):
+                continue
+            *parents, name = path.split(".")
+            section = values
+            for parent in parents:
+                section[parent] = section.get(parent) or {}
+                section = section[parent]
+            if path in pod_values:
+                section[name] = pod_values[path]
+            else:
+                del section[name]
+        return replace(self, values=values, image=pod_values[_ENGINE_IMAGE])
 
     def explain_missing_image(self) -> str:
         """Return an error message if the region has no engine image configured, otherwise ""."""

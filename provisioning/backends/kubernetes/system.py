@@ -1,4 +1,4 @@
-"""State stored in `flowplane-system`: token keys, the region record and the fencing tokens of deleted clusters."""
+"""State in `flowplane-system`: token keys, the region record, pod values and deleted clusters' fencing tokens."""
 
 from __future__ import annotations
 
@@ -76,8 +76,8 @@ def _ensure_namespace(api: Api) -> None:
         return
 
 
-def digest_of(jwks: str) -> str:
-    return sha256(jwks.encode()).hexdigest()[:16]
+def digest_of(text: str) -> str:
+    return sha256(text.encode()).hexdigest()[:16]
 
 
 def read_keys(api: Api) -> str:

@@ -12,6 +12,7 @@ from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
+from provisioning.backends.kubernetes.earlier_values import EarlierValues
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.objects.drift import key_of
@@ -52,6 +53,11 @@ class ClusterWriter:
     store_access: KubernetesStoreAccess
     charts: Callable[[], Charts]
     authority: Callable[[], Authority]
+    earlier_values: EarlierValues
+
+    def choose_charts(self, desired: DesiredCluster, workload: Workload) -> Charts:
+        """Return the charts with the values that the cluster's next pods get."""
+        return self.earlier_values.find_charts(desired, workload) or self.charts()
 
     def apply_all(
         self,
@@ -67,7 +73,8 @@ class ClusterWriter:
         Raises:
             Permanent: the cluster secret is lost. All other objects have been applied.
         """
-        secrets, rendered, copied = self._render(desired, fenced, workload, replicas)
+        charts = self.choose_charts(desired, workload)
+        secrets, rendered, copied = self._render(charts, desired, fenced, workload, replicas)
         volumes = VolumeGrowth(self.api, desired, workload, rendered)
         is_expanded = volumes.expand(fenced)
         copies.delete_retyped(self.api, desired.cluster_id, copied)
@@ -89,7 +96,8 @@ class ClusterWriter:
 
         A sleeper keeps its sealing keys, because their drift is what has it woken.
         """
-        secrets, rendered, copied = self._render(desired, fenced, workload, 0 if workload.is_asleep else None)
+        replicas = 0 if workload.is_asleep else None
+        secrets, rendered, copied = self._render(self.charts(), desired, fenced, workload, replicas)
         copies.delete_retyped(self.api, desired.cluster_id, copied)
         finalized = (*copied, *apply.finalize(rendered, workload, starts=workload.starts))
         applied = [obj for obj in finalized if obj["kind"] not in skipped_kinds]
@@ -100,11 +108,11 @@ class ClusterWriter:
         return finalized
 
     def _render(
-        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, replicas: int | None
+        self, charts: Charts, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, replicas: int | None
     ) -> tuple[ClusterSecrets, tuple[Object, ...], tuple[Object, ...]]:
         """Return the cluster's secrets, its rendered objects, and copies of the objects that these name."""
         secrets = self._ensure_secrets(desired, fenced, workload)
-        rendered = self.charts().render(workload.render_input(desired, replicas), secrets)
+        rendered = charts.render(workload.render_input(desired, replicas), secrets)
         return secrets, rendered, tuple(copies.read_copies(self.api, self.settings, desired.cluster_id, rendered))
 
     def _ensure_secrets(self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload) -> ClusterSecrets:

@@ -11,9 +11,11 @@ from django.db.models.functions import Now
 from provisioning.domain.enums import ConditionStatus, ConditionType, OperationState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, Region
+from provisioning.models.condition_filters import IS_AVAILABLE, LACKS_NODE, has_condition
+from provisioning.models.operations import IS_AUTOMATIC_RESTART, NEW_SETTINGS
 from provisioning.services import settings_trial, store_folders
 from provisioning.services.cluster import clusters, region_settings
-from provisioning.services.settings_trial import HAS_STALLED, IS_AUTOMATIC, IS_OPEN, NEW_SETTINGS
+from provisioning.services.settings_trial import HAS_STALLED, IS_OPEN
 from tenants.actor import Actor, PrincipalKind
 from tenants.periodic import isolating
 from tenants.roles import Permission
@@ -21,23 +23,18 @@ from tenants.roles import Permission
 PARALLEL_RESTARTS = 5
 RESTART_INTERVAL = timedelta(minutes=30)
 # Workers with different settings must not restart a cluster back and forth.
-_BLOCKS_RESTART = IS_OPEN | Q(IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
+_BLOCKS_RESTART = IS_OPEN | Q(IS_AUTOMATIC_RESTART, created_at__gt=Now() - RESTART_INTERVAL)
 # A finding that could not be renewed may be from before the last restart.
 _HAS_OLD_KEYS = Q(needed_keys__needs_restart=True, needed_keys__checked_at__gt=Now() - RESTART_INTERVAL / 2)
-_IS_HEALTHY = [
-    {"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE},
-    {"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.TRUE},
-]
-_HAS_ALL_NODES = Q(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]) & ~Q(
-    conditions__contains=[{"type": ConditionType.NODES_HEALTHY}]
-)
-_HAS_FAILED_RESTART = Exists(Operation.objects.filter(IS_AUTOMATIC, HAS_STALLED, cluster=OuterRef("pk")))
+_IS_HEALTHY = IS_AVAILABLE & has_condition(ConditionType.UP_TO_DATE, ConditionStatus.TRUE)
+_HAS_ALL_NODES = IS_AVAILABLE & ~LACKS_NODE
+_HAS_FAILED_RESTART = Exists(Operation.objects.filter(IS_AUTOMATIC_RESTART, HAS_STALLED, cluster=OuterRef("pk")))
 
 
 def query_outdated() -> QuerySet[Cluster]:
     """Return the clusters that need a restart. A single node would be down, so it waits for its next start."""
     own = Operation.objects.filter(cluster=OuterRef("pk"))
-    needs_first_restart = (region_settings.HAS_OLD_SETTINGS | _HAS_OLD_KEYS) & Q(conditions__contains=_IS_HEALTHY)
+    needs_first_restart = (region_settings.HAS_OLD_SETTINGS | _HAS_OLD_KEYS) & _IS_HEALTHY
     # Once all nodes serve again, the value or whatever else made the restart fail may have been corrected.
     needs_another = _HAS_FAILED_RESTART & _HAS_ALL_NODES
     outdated = Cluster.objects.named().filter(

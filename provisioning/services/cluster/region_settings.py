@@ -14,28 +14,28 @@ from django.db.models.functions import Least, Now, Random
 
 from common.errors import Conflict, Temporary
 from provisioning import executor
-from provisioning.backends.base import HasZones
+from provisioning.backends.base import HasZones, KeepsEarlierSettings
 from provisioning.conditions import SETTINGS_CHANGED, from_json, message_of
 from provisioning.domain.enums import ConditionType
 from provisioning.domain.self_tests import Outcome
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
+from provisioning.models.condition_filters import has_condition
 from provisioning.services import settings_trial
 from provisioning.services.cluster import stalled_clusters
+from provisioning.services.cluster.stalled_clusters import RESTART_TIME
 from provisioning.services.self_tests import runs as self_tests
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.db_time import database_now
 from tenants.periodic import isolating, skip_locked
 
-# Until then, a worker may still have the earlier settings.
-RESTART_TIME = timedelta(minutes=2)
 # A trial takes less, even if a cloud has to add a machine for it.
 TRIAL_TIME = timedelta(minutes=15)
 # A self-test may fail for a passing reason, such as a full region.
 SELF_TEST_INTERVAL = timedelta(minutes=15)
 # The clusters become due at this pace, so that teams' requests do not wait behind them.
 PAUSE_PER_CLUSTER = timedelta(seconds=0.2)
-HAS_OLD_SETTINGS = Q(conditions__contains=[{"type": ConditionType.APPLIED, "reason": SETTINGS_CHANGED}])
+HAS_OLD_SETTINGS = has_condition(ConditionType.APPLIED, reason=SETTINGS_CHANGED)
 
 
 class _Step(IntEnum):
@@ -63,7 +63,7 @@ def select_outdated(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
 def select_held_back(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
     """Select the clusters that new settings should have reached by now, and will not reach without an operator."""
     digest = F("region__settings_digest")
-    # A cluster that is awake can try the settings itself, but only the region can check them in its zones.
+    # A cluster that is awake needs a restart anyway, which cannot help it before the check of its zones.
     awaits_trial = Q(is_asleep=True) & ~Q(region__tried_settings=digest)
     waiting = select_outdated(rows).filter(awaits_trial | ~Q(region__settings_checked_for_zones=digest))
     is_overdue = Q(region__settings_changed_at__lt=Now() - TRIAL_TIME)
@@ -96,7 +96,7 @@ def _explain_self_test(region: Region) -> str:
 
 
 def _follow(region: Region) -> None:
-    stalled_clusters.retry_after_change(region, delay=RESTART_TIME)
+    stalled_clusters.retry_after_change(region)
     digest = settings_trial.read_present_digest(region)
     if digest != region.settings_digest:
         _record_change(region, digest)
@@ -125,13 +125,16 @@ def _check_zones(region: Region) -> None:
         return
     backend = executor.backend_of(region.slug, region.backend)
     lacking: Mapping[UUID, str] = {}
-    if isinstance(backend, HasZones):
-        if region.maintenance_since or region.unreachable_since:
-            return
-        try:
+    if isinstance(backend, HasZones | KeepsEarlierSettings) and (region.maintenance_since or region.unreachable_since):
+        return
+    try:
+        # Settings count as tried only after this check, so the region has stored all that were tried.
+        if isinstance(backend, KeepsEarlierSettings):
+            backend.store_settings()
+        if isinstance(backend, HasZones):
             lacking = backend.find_lacking_zones()
-        except Temporary:
-            return
+    except Temporary:
+        return
     for cluster_id in marked.keys() | lacking.keys():
         zone = lacking.get(cluster_id, "")
         if zone != marked.get(cluster_id, ""):
@@ -170,9 +173,13 @@ def _take_step(region: Region, which: Q) -> None:
 
 def _needs_self_test(region: Region) -> bool:
     """Return whether clusters wait for a trial that none of them may ever pass. A self-test risks no team's cluster."""
-    sleepers = select_outdated(Cluster.objects.managed().filter(region=region, is_asleep=True))
+    cannot_try = Q(is_asleep=True)
+    if isinstance(executor.backend_of(region.slug, region.backend), KeepsEarlierSettings):
+        # Flowplane restarts only replicated clusters, and a team's own restart keeps the earlier settings.
+        cannot_try |= HAS_OLD_SETTINGS & Q(size__replication_factor=1)
+    waiting = select_outdated(Cluster.objects.managed().filter(cannot_try, region=region))
     holds_back_clusters = region.tried_settings != region.settings_digest and (
-        sleepers.exists() or bool(region.retry_stalled_at and stalled_clusters.query_awaiting_trial(region).exists())
+        waiting.exists() or bool(region.retry_stalled_at and stalled_clusters.query_awaiting_trial(region).exists())
     )
     if not holds_back_clusters and not settings_trial.is_holding_back_restarts(region):
         return False

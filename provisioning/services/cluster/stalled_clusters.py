@@ -11,31 +11,47 @@ from django.db.models import QuerySet
 from common.errors import ControlPlaneError
 from provisioning import executor
 from provisioning.backends.base import HasStartSettings
-from provisioning.domain.enums import ConditionStatus, ConditionType, OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Cluster, Region
-from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.models.condition_filters import IS_AVAILABLE, IS_STALLED
+from provisioning.models.operations import IS_SIDE_OPERATION, NEW_SETTINGS
 from provisioning.services.cluster.operation_requests import retry_operation
 from provisioning.services.operations import make_due
-from provisioning.services.settings_trial import NEW_SETTINGS
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.periodic import isolating
 from tenants.roles import Permission
 
-_STALLED = [{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}]
-_AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
+# Until then, a worker may still have the earlier settings.
+RESTART_TIME = timedelta(minutes=2)
+_UNREADABLE = "unreadable"
 
 
-def retry_after_change(region: Region, *, delay: timedelta) -> None:
-    """Notice a change, and retry once the delay has passed in which a worker may still have the earlier settings."""
-    backend = executor.backend_of(region.slug, region.backend)
-    digest = backend.read_full_digest() if isinstance(backend, HasStartSettings) else ""
+def record_settings(region: Region) -> None:
+    """Schedule the retries if this process has other settings than the last one that called this. Otherwise no query.
+
+    A worker calls this at each failure, because the settings may be corrected before the clock process has had them.
+    """
+    digest = _read_digest(region)
     if digest != region.full_settings_digest:
         # The first digest is no change.
-        region.retry_stalled_at = database_now() + delay if region.full_settings_digest else None
+        region.retry_stalled_at = database_now() + RESTART_TIME if region.full_settings_digest else None
         region.full_settings_digest = digest
         region.save(update_fields=["full_settings_digest", "retry_stalled_at"])
+
+
+def _read_digest(region: Region) -> str:
+    try:
+        backend = executor.backend_of(region.slug, region.backend)
+    except ControlPlaneError:
+        return _UNREADABLE
+    return backend.read_full_digest() if isinstance(backend, HasStartSettings) else ""
+
+
+def retry_after_change(region: Region) -> None:
+    """Notice a change, and retry once every worker has the new settings."""
+    record_settings(region)
     if region.retry_stalled_at is None or database_now() < region.retry_stalled_at:
         return
     stalled = _query_stalled(region).exclude(pk__in=query_awaiting_trial(region).values("pk"))
@@ -51,7 +67,7 @@ def retry_after_change(region: Region, *, delay: timedelta) -> None:
 
 def query_awaiting_trial(region: Region) -> QuerySet[Cluster]:
     """Return the stalled clusters that serve, and whose retry would restart their nodes with untried settings."""
-    serving = _query_stalled(region).filter(conditions__contains=_AVAILABLE)
+    serving = _query_stalled(region).filter(IS_AVAILABLE)
     if region.has_tried_settings:
         return serving.exclude(lacking_zone="")
     return serving
@@ -60,7 +76,7 @@ def query_awaiting_trial(region: Region) -> QuerySet[Cluster]:
 def _query_stalled(region: Region) -> QuerySet[Cluster]:
     # A restore test has ended with its failure, and a quarantine waits for an operator.
     return Cluster.objects.managed().filter(
-        region=region, conditions__contains=_STALLED, drill_of=None, worker_crashes__lt=MAX_WORKER_CRASHES
+        IS_STALLED, region=region, drill_of=None, worker_crashes__lt=MAX_WORKER_CRASHES
     )
 
 

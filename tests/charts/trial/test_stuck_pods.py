@@ -164,16 +164,27 @@ def test_a_mistyped_value_stops_one_pod_and_reaches_no_other_cluster(region, sle
     assert sleeper.client.has_instance(key)
 
 
+def test_a_resumption_keeps_the_earlier_values_while_the_present_ones_are_untried(awake):
+    single, key = awake
+
+    assert [single.change("suspend"), single.change("resume")] == ["succeeded"] * 2
+
+    assert list_ready_pools(single.namespace) == [SECOND]
+    assert single.client.has_instance(key)
+
+
 def test_a_corrected_value_heals_every_cluster_that_the_wrong_one_has_reached(
     region, sleepers, awake, reader, cluster, engines, flowplane
 ):
-    # A node that its team resumes meanwhile can only get the present values.
+    # A node that cannot start with its earlier values gets the present ones.
     reached = [sleepers[1], awake]
     namespaces = [engines, *(single.namespace for single, _ in reached)]
     claims = list_claims(*namespaces)
     assert [single.change("suspend") for single, _ in reached] == ["succeeded"] * 2
+    region.remove_pool(SECOND)
     resumes = [reader.api("POST", f"/clusters/{single.id}/resume", {}) for single, _ in reached]
-    poll_slowly(lambda: all(map(list_unscheduled, namespaces)))
+    poll_slowly(lambda: all(read_template_pool(it) == MISTYPED and list_unscheduled(it) for it in namespaces))
+    region.add_pool(SECOND)
 
     region.select_pool(SECOND)
 

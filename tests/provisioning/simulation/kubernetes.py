@@ -15,6 +15,7 @@ from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.connection import ApiConnection
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.earlier_values import should_keep_values
 from provisioning.backends.kubernetes.failed_starts import FailedStarts
 from provisioning.backends.kubernetes.objects.names import SETTINGS_DIGEST, WAKE_AT
 from provisioning.backends.kubernetes.objects.pods import Pod
@@ -76,10 +77,16 @@ class KubernetesView:
         kept = find_kept_kinds(self.desired, self._build_workload(), settings_with(self.pool).start_digest)
         return bool(kept.unapplied)
 
+    def keeps_values(self) -> bool:
+        """Return whether a start or a restart leaves the template its earlier values."""
+        return should_keep_values(self.desired, self._build_workload(), settings_with(self.pool).start_digest)
+
     def _build_workload(self) -> Workload:
         engine = self.engine
         awake = {node_id: node for node_id, node in engine.nodes.items() if node.is_running and not node.is_asleep}
         stateful_set = objects.workload(replicas=max(awake, default=-1) + 1)
+        # No simulated pod is refused.
+        stateful_set["status"] = {"replicas": stateful_set["spec"]["replicas"]}
         stateful_set["spec"]["template"] = _with_pool(objects.pod(engine.template), engine.template_pool)
         requires_data = {"name": "FLOWPLANE_ENGINE_REQUIRE_DATA", "value": "true"}
         stateful_set["spec"]["template"]["spec"]["containers"][0]["env"].append(requires_data)

@@ -18,6 +18,7 @@ from provisioning.backends.engine.stores.encryption import SEALING_KEYS_DRIFT, d
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     Endpoint,
+    Lifecycle,
     NodeExit,
     ObservedActivity,
     ObservedCluster,
@@ -57,6 +58,7 @@ class SimulatedRegion(FakeRegion):
     # The pool of machines that its values select, and the pools that exist.
     pool: str = "first"
     pools: set[str] = field(default_factory=lambda: {"first"})
+    stored_pools: set[str] = field(default_factory=set)
     # This value concerns no pod, but the API server refuses its object.
     has_rejected_value: bool = False
 
@@ -65,6 +67,14 @@ class SimulatedRegion(FakeRegion):
 
     def read_full_digest(self):
         return f"{self.pool} {self.has_rejected_value}"[:16]
+
+    def store_settings(self):
+        self.stored_pools.add(self.pool)
+
+    def _renew_values(self, engine, desired):
+        may_keep = engine.template is not None and engine.template_pool in self.stored_pools - {self.pool}
+        if not may_keep or not kubernetes.KubernetesView(engine, desired, self.pool).keeps_values():
+            engine.template_pool = self.pool
 
     def advance(self):
         for engine in self.engines.values():
@@ -212,8 +222,8 @@ class SimulatedRegion(FakeRegion):
         elif desired.placement.starts_frozen:
             engine.frozen_for = desired.placement.frozen_for
         engine.work.setdefault(desired.data.timeline, set(self.backups.get(desired.data.source, ())))
+        self._renew_values(engine, desired)
         engine.template = desired
-        engine.template_pool = self.pool
         engine.master_key = settings.MASTER_KEYS[0]
         for node_id in nodes:
             node = engine.nodes.setdefault(node_id, Node(desired, desired.disk_mib))
@@ -271,6 +281,8 @@ class SimulatedRegion(FakeRegion):
 
     def stop(self, desired, nodes, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
+        if desired.size.replication_factor > 1 and desired.lifecycle is Lifecycle.RUNNING:
+            self._renew_values(engine, desired)
         for node in (engine.nodes[node_id] for node_id in nodes):
             if node.is_running and node.stopped_at is None:
                 node.stopped_at = self.clock.seconds

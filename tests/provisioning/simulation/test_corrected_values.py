@@ -12,6 +12,7 @@ from tests.provisioning.simulation.world import HOUR
 def start_with_jobs(world, shape):
     judge = start_cluster(world, shape)
     world.repeat_jobs("region_settings")
+    world.run(MINUTE + 1)
     return judge
 
 
@@ -79,15 +80,40 @@ def test_a_rename_does_not_keep_a_stalled_cluster_from_healing(world):
 def test_a_change_succeeds_if_the_value_that_stops_its_pod_is_corrected_in_time(world, name, shape):
     judge = start_with_jobs(world, shape)
     region = world.region
-    region.pool = "mistyped"
+    region.pools.remove("first")
     operation = judge.send(name)
     world.run(MINUTE, until=lambda: any(node.lacks_pool for node in world.engine.nodes.values()))
     world.run(45)
 
-    region.pool = "first"
+    region.pools.add("second")
+    region.pool = "second"
 
     with world.explaining_failures():
         assert world.finish(operation).state == "succeeded"
+
+
+@pytest.mark.parametrize("shape", ["one", "three"])
+@pytest.mark.parametrize("name", ["restart", "resume", "resize", "upgrade", "restore_backup"])
+def test_a_teams_change_keeps_the_earlier_values_while_the_present_ones_are_untried(world, name, shape):
+    judge = start_with_jobs(world, shape)
+    if name == "resume":
+        judge.send_at_rest("suspend")
+    world.region.pool = "mistyped"
+
+    operation = judge.send(name)
+
+    with world.explaining_failures():
+        assert world.finish(operation).state == "succeeded"
+    assert {node.pool for node in world.engine.nodes.values()} == {"first"}
+
+
+def test_a_self_test_tries_new_values_for_a_single_node(world):
+    start_with_jobs(world, "one")
+    world.region.pool = "second"
+
+    world.run(5 * MINUTE)
+
+    assert SelfTest.objects.exists()
 
 
 @pytest.fixture

@@ -68,6 +68,7 @@ TLS = "engine-tls"
 TOKEN_KEYS = "token-keys"  # noqa: S105
 REGION_RECORD = "register"
 FENCES = "fences"
+POD_VALUES = "pod-values"
 MANAGEMENT_PORT = 9600
 
 

@@ -15,7 +15,8 @@ from provisioning.backends.kubernetes import sleep, unbound_claims
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.failed_starts import FAILED_START_DRIFT
-from provisioning.backends.kubernetes.objects.names import SYSTEM, WAKE_AT
+from provisioning.backends.kubernetes.objects.kinds import labels
+from provisioning.backends.kubernetes.objects.names import POD_VALUES, SYSTEM, WAKE_AT
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.spec import DesiredRelease
 from tests.charts.cases import merged
@@ -143,6 +144,50 @@ def test_a_template_keeps_the_secret_that_untried_values_no_longer_name(harness)
         converge(mistyped, replace(desired, tried_settings=settings.start_digest), before.next_token)
 
         assert before.namespace(desired).get("secret/first-registry")
+
+
+def await_pods(harness, desired):
+    """Return the cluster's pods once all are ready with this state."""
+
+    def list_current():
+        pods = [pod for pod in read(harness, desired).pods.values() if pod.is_ready and pod.is_current(desired)]
+        return pods if len(pods) == desired.size.nodes else None
+
+    return wait_until(list_current, "The start of all pods")
+
+
+@pytest.mark.parametrize("size", [SMALL, REPLICATED], ids=["single", "replicated"])
+def test_a_restart_keeps_the_earlier_values_unless_it_is_meant_to_try_the_present_ones(harness, size):
+    with new_cluster(harness, size=size) as desired:
+        reconcile_fully(harness, desired)
+        with_retries(harness.backend.store_settings)
+        changed = KubernetesHarness(
+            replace(harness.settings, values=merged(harness.settings.values, HARMLESS)), harness.cluster
+        )
+        changed.next_token = harness.next_token
+        with_retries(changed.backend.store_settings)
+        restarted = replace(desired, requested_restarts=1, tried_settings=harness.settings.start_digest)
+
+        observed = reconcile_fully(changed, restarted)
+
+        assert (observed.has_outdated_settings, observed.drift) == (True, "")
+        assert not any("pool" in labels(pod.raw) for pod in await_pods(harness, restarted))
+
+        trial = replace(restarted, requested_restarts=2, tries_settings=True)
+        assert not reconcile_fully(changed, trial).has_outdated_settings
+        assert all(labels(pod.raw)["pool"] == "second" for pod in await_pods(harness, trial))
+
+
+def test_the_region_keeps_only_the_present_values_and_those_in_use(harness):
+    unused, present = (with_values(harness, {"podLabels": {"pool": name}}) for name in ("unused", "present"))
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+
+        for backend in (harness.backend, unused, present):
+            with_retries(backend.store_settings)
+
+        stored = harness.cluster.inside(SYSTEM).get(f"configmap/{POD_VALUES}")["data"]
+        assert [it.read_start_digest() in stored for it in (harness.backend, unused, present)] == [True, False, True]
 
 
 def naming_secret(name):

@@ -18,7 +18,7 @@ from provisioning import executor, reconciler, services
 from provisioning.backends.engine.node import Node
 from provisioning.backends.engine.sample_client import SampleClient
 from provisioning.backends.kubernetes import failed_starts
-from provisioning.backends.kubernetes.objects.names import WAKER
+from provisioning.backends.kubernetes.objects.names import POD_VALUES, SYSTEM, WAKER
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.self_tests import Check, Outcome
 from provisioning.models import Cluster, Operation, SelfTest
@@ -249,7 +249,8 @@ def test_a_disk_grows_beside_an_unscheduled_pod(fleet):
 
 
 def restart_with_present_values(fleet, row):
-    """A cluster that its team resumes can only get those."""
+    """A cluster that its team resumes gets those if the region has no record of its earlier ones."""
+    fleet.kubernetes.inside(SYSTEM).kubectl("delete", f"configmap/{POD_VALUES}", "--ignore-not-found")
     suspension = fleet.team.request_change(services.suspend_cluster, row)
     fleet.run_until(lambda: fleet.team.view(suspension).state == "succeeded")
     fleet.team.request_change(services.resume_cluster, row)
