@@ -50,6 +50,7 @@ from provisioning.reconciler import (
     sleeping,
 )
 from provisioning.services import ReconcileResult, retained_volumes, settings_trial
+from provisioning.services.cluster import stalled_clusters
 from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
 from provisioning.services.stores.store_imports import provide_backup
 from provisioning.services.validating.resizes import begin_growth
@@ -92,6 +93,8 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     except Fenced:
         logger.warning("reconciliation was superseded", extra={"cluster_id": row.pk, "reconcile_id": reconcile_id})
         return False
+    if result.has_failed and inputs.stall is None:
+        stalled_clusters.record_settings(row.region)
     if result.action is not None or result.error_code:
         logger.info(
             "reconcile: %s%s",

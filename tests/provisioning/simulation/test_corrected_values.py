@@ -4,6 +4,7 @@ import pytest
 
 from provisioning.models import Cluster, Operation, Release, SelfTest
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from tests.periodic_jobs import try_job
 from tests.provisioning.simulation.engines import MINUTE
 from tests.provisioning.simulation.histories import start_cluster
 from tests.provisioning.simulation.world import HOUR
@@ -114,6 +115,18 @@ def test_a_self_test_tries_new_values_for_a_single_node(world):
     world.run(5 * MINUTE)
 
     assert SelfTest.objects.exists()
+
+
+def test_a_value_that_is_corrected_before_the_clock_process_has_had_it_retries_the_cluster_that_it_has_stalled(world):
+    judge = start_cluster(world, "one")
+    try_job("region_settings")
+    operation = stall(judge, "resume")
+
+    world.region.has_rejected_value = False
+    world.repeat_jobs("region_settings")
+    world.run(5 * MINUTE)
+
+    assert Operation.objects.get(pk=operation.pk).state == "succeeded"
 
 
 @pytest.fixture
