@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -21,9 +22,11 @@ from provisioning.backends.kubernetes.client.errors import (
 from provisioning.backends.kubernetes.fence import ATTEMPTS, FencedNamespace, require_held
 from provisioning.backends.kubernetes.objects.drift import Key, diff_object, diff_value, key_of
 from provisioning.backends.kubernetes.objects.kinds import (
+    OPTIONAL,
     POLICY_KINDS,
     SECRET,
     SERVICE,
+    SERVICE_ACCOUNT,
     STATEFUL_SET,
     Kind,
     Object,
@@ -35,6 +38,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     secret_entry,
 )
 from provisioning.backends.kubernetes.objects.names import (
+    CONTENT_DIGEST,
     KEYS_DIGEST,
     MANAGED_BY,
     MANAGER,
@@ -54,6 +58,9 @@ logger = logging.getLogger(__name__)
 _Result = TypeVar("_Result")
 # The API server puts several errors into brackets. A Service is deleted only if its successor has no other one.
 _ONLY_CLASS_CHANGES = re.compile(r"is invalid: spec\.loadBalancerClass: .*may not change once set$")
+# A field that is no longer rendered looks like one that a third party has added, so only a digest shows it as drift.
+# A pod template has the digest of its settings, and the specs of policy objects are compared in full.
+_KINDS_WITH_DIGEST = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SERVICE, *OPTIONAL)})
 
 
 def names_in_certificate(desired: DesiredCluster) -> list[str]:
@@ -260,6 +267,9 @@ def _finalize_object(rendered: Object, workload: Workload, starts: int) -> Objec
         return _finalize_stateful_set(rendered, workload.of_cell(cell_in(rendered)), starts)
     if rendered["kind"] == "ConfigMap" and name_in(rendered) == TOKEN_KEYS:
         return _with_metadata(rendered, annotations={KEYS_DIGEST: system.digest_of(str(rendered["data"]["certs"]))})
+    if rendered["kind"] in _KINDS_WITH_DIGEST:
+        digest = system.digest_of(json.dumps(rendered, sort_keys=True))
+        return _with_metadata(rendered, annotations={CONTENT_DIGEST: digest})
     return rendered
 
 

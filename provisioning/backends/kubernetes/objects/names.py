@@ -41,6 +41,8 @@ SETTINGS_DIGEST = "flowplane.dev/settings-digest"
 RELEASE = "flowplane.dev/release"
 TIMELINE = "flowplane.dev/data-epoch"
 RESTORE_FROM = "flowplane.dev/restore-from"
+# Set on an object whose fields the region's values may remove; see `apply.finalize`.
+CONTENT_DIGEST = "flowplane.dev/content-digest"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
 # Unix seconds on a StatefulSet, which count only while it has no replicas. The waker may start it only with the first.
 WAKE_AT = "flowplane.dev/wake-at"

@@ -327,6 +327,25 @@ def test_a_corrected_class_heals_a_load_balancer_that_has_no_address(harness):
         assert namespace.get("service/gateway")["metadata"]["uid"] == corrected["metadata"]["uid"]
 
 
+@pytest.mark.parametrize(
+    ("value", "field"),
+    [
+        ({"className": "cloud.test/nbl"}, "loadBalancerClass"),
+        ({"sourceRanges": ["192.0.2.0/24"]}, "loadBalancerSourceRanges"),
+    ],
+)
+def test_a_removed_value_leaves_the_load_balancer(harness, value, field):
+    before = with_values(harness, {"edge": {"kind": "loadBalancer", "loadBalancer": value}})
+    with new_cluster(harness) as desired:
+        with_retries(before.start, desired, [0], fencing_token=harness.next_token())
+        converge(before, desired, harness.next_token)
+        assert field in harness.namespace(desired).get("service/gateway")["spec"]
+
+        converge(with_values(harness, {"edge": {"kind": "loadBalancer"}}), desired, harness.next_token)
+
+        assert field not in harness.namespace(desired).get("service/gateway")["spec"]
+
+
 def test_a_sleeper_without_its_volume_can_be_kept_from_waking(harness):
     with new_cluster(harness) as desired:
         put_to_sleep(harness, desired)
