@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from django.urls import include, path, re_path
 
-from console.views.access import first_visit, provider_sign_in, sign_in
+from console.views.access import first_visit, provider_sign_in, sign_in, unconfirmed_accounts
 
 urlpatterns = [
-    # This takes the place of allauth's page with the same address.
+    # These take the place of allauth's pages with the same addresses.
     re_path(r"^confirm-email/(?P<key>[-:\w]+)/$", first_visit.ConfirmAddress.as_view(), name="account_confirm_email"),
+    path("email/", unconfirmed_accounts.AddressesPage.as_view(), name="account_email"),
     path("", include("allauth.account.urls")),
     path("demo/", first_visit.demo_sign_in, name="demo_sign_in"),
     path("2fa/", include("allauth.mfa.urls")),

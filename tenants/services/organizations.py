@@ -12,7 +12,7 @@ from common.errors import Conflict, NotFound, NotPermitted
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import BeingClosed, InvalidMember, LastOwner, OrganizationSuspended
-from tenants.models import Membership, Organization
+from tenants.models import Membership, Organization, User
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with, permissions_of
 from tenants.scoping import acting_in
@@ -137,12 +137,7 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFr
         raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
     if new_owner.pk == owner.pk:
         raise InvalidMember("This member is already the owner.", field="member_id")
-    # No provider stands between an owner's password and the organization.
-    if new_owner.is_account_unconfirmed:
-        raise InvalidMember(
-            "Somebody else may have had this member’s account before. Confirm or replace the account first.",
-            field="member_id",
-        )
+    _refuse_unconfirmed(new_owner.user, actor.organization, "Confirm or replace the account first.", field="member_id")
     transfer_requested.send(Organization, organization_id=actor.organization)
     # Demote first: the database never allows two owners, but allows none until the transaction commits.
     _set_role(actor, owner, Role.ADMIN)
@@ -159,7 +154,7 @@ def replace_owner(*, actor: Actor, organization_id: UUID, email: str) -> None:
 
     Raises:
         Conflict: the owner is active.
-        InvalidMember: no active account has confirmed this address.
+        InvalidMember: no active account has confirmed this address, or that account is unconfirmed.
     """
     organization = lock_organization(organization_id)
     members = Membership.objects.for_organization(organization_id).select_for_update(of=("self",))
@@ -176,6 +171,7 @@ def replace_owner(*, actor: Actor, organization_id: UUID, email: str) -> None:
     ).first()
     if address is None:
         raise InvalidMember(f"No active account has confirmed {email}. Ask the user to sign up first.", field="email")
+    _refuse_unconfirmed(address.user, organization_id, "Choose another user, who can then review it.", field="email")
     if owner is not None:
         _set_role(actor, owner, Role.ADMIN)
     members.update_or_create(
@@ -229,6 +225,14 @@ def _refuse_owner(membership: Membership) -> None:
     if membership.role == Role.OWNER:
         raise LastOwner(
             "An organization always has one owner. Transfer ownership to another member first, then try again."
+        )
+
+
+def _refuse_unconfirmed(new_owner: User, organization_id: UUID, advice: str, *, field: str) -> None:
+    # No provider stands between an owner's password and the organization.
+    if organization_id in new_owner.unconfirmed_organization_ids:
+        raise InvalidMember(
+            f"Somebody else may have had the account of {new_owner.email} before. {advice}", field=field
         )
 
 

@@ -6,33 +6,41 @@ from datetime import timedelta
 from importlib import import_module
 
 import pytest
+from allauth.account.models import EmailAddress
+from django.apps import apps
 from django.db import connection
 from django.db.models import F
 from django.utils import timezone
 
-from provisioning.models import Cluster
+from provisioning.models import AlertSubscription, Cluster, TaskSubscription
 from tenants import services
+from tenants.actor import SYSTEM
+from tenants.errors import InvalidMember
 from tenants.models import (
     AuditEvent,
     Departure,
-    FormerAddress,
+    Domain,
     IdentityProvider,
     MemberGroup,
     Membership,
     ScimUser,
     User,
 )
+from tenants.services.federation.identity_providers import delete_provider
+from tenants.services.organizations import replace_owner
 from tenants.services.retention import delete_old_events
 from tests.closing.steps import read_download
 from tests.conftest import WebClient, set_role
 from tests.factories import make_membership, make_person
-from tests.sign_in.hosted_providers import entra_id, hire, okta, sign_in_at
+from tests.provisioning.conftest import make_clusters, region
+from tests.sign_in.hosted_providers import by_lasting_id, entra_id, hire, okta, sign_in_at
 from tests.sign_in.saml_provider import make_provider
 from tests.sign_in.visitor import PASSWORD, text_of
 from tests.tenants.directory import ADA, Directory, member
 from tests.tenants.mailbox import accounts_reset_by
 from tests.tenants.test_logins import call, log_in
 
+__all__ = ["region"]
 pytestmark = pytest.mark.django_db
 NEW = "new@corp.example"
 NEXT_HOLDER = hire(ADA)
@@ -79,8 +87,8 @@ def let_a_day_pass():
 
 def upgrade():
     """Run the migration, and return the addresses of the members whom it has marked."""
-    with connection.cursor() as cursor:
-        cursor.execute(import_module("tenants.migrations.0054_mark_reused_accounts").MARK_REUSED_ACCOUNTS)
+    migration = import_module("tenants.migrations.0054_mark_reused_accounts")
+    migration.mark_reused_accounts(apps, connection.schema_editor())
     return list_marked()
 
 
@@ -113,7 +121,6 @@ def test_the_mark_depends_on_neither_audit_events_nor_addresses_nor_the_mapping(
     directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
     delete_old_events(timezone.now(), Cluster.objects.all())
     assert not AuditEvent.objects.filter(action__startswith="scim_user.").exists()
-    FormerAddress.objects.all().delete()
 
     assert upgrade() == [address]
 
@@ -131,15 +138,77 @@ def test_a_reactivated_user_is_marked(directory, is_upgrade_first):
     assert (list_marked() if is_upgrade_first else upgrade()) == [ADA]
 
 
-def test_a_member_who_came_through_the_provider_to_a_leavers_account_is_marked(alice, corp):
+@pytest.mark.parametrize("is_provider_new", [False, True])
+def test_a_member_who_came_through_the_provider_to_a_leavers_account_is_marked(
+    old_events, alice, corp, is_provider_new
+):
     sign_in_at(okta, corp, hire(ADA))
     leaver = member()
     services.remove_member(actor=alice.actor, membership_id=leaver.pk)
     let_a_day_pass()
     services.invite_member(actor=alice.actor, email=ADA, role="viewer", is_same_person=True, member_limit=lambda _: 9)
     sign_in_at(okta, corp, NEXT_HOLDER)
+    delete_old_events(timezone.now(), Cluster.objects.all())
+    if is_provider_new:
+        delete_provider(actor=alice.actor)
+        Domain.objects.all().delete()
+        make_provider(alice)
+        assert member().subject_digest == ""
 
     assert (member().user_id, upgrade()) == (leaver.user_id, [ADA])
+
+
+def test_a_removal_from_before_the_first_domain_counts_but_not_for_a_guest(alice, acorn):
+    for address in (ADA, "guest@other.example"):
+        leaver = make_person(acorn, email=address)
+        services.remove_member(actor=alice.actor, membership_id=leaver.membership.pk)
+        let_a_day_pass()
+        make_membership(acorn, user=leaver.user, role="viewer")
+    make_provider(alice)
+
+    assert upgrade() == [ADA]
+
+
+@pytest.mark.parametrize("way_back", ["directory", "provider"])
+def test_a_second_holder_who_left_before_the_upgrade_does_not_return_unnoticed(
+    acorn, corp, alice, directory, entry, way_back
+):
+    shared = member().user_id
+    directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
+    sign_in_at(by_lasting_id, corp, NEXT_HOLDER)
+    directory.send("delete", entry)
+    upgrade()
+
+    if way_back == "directory":
+        directory.add(ADA, externalId=NEXT_HOLDER.object_id)
+        assert member().user_id != shared
+    else:
+        services.invite_member(actor=alice.actor, email=ADA, role="viewer", member_limit=lambda _: 9)
+        sign_in_at(by_lasting_id, corp, NEXT_HOLDER)
+        assert (member().user_id, list_marked()) == (shared, [ADA])
+
+    assert get_members(sign_in_as_leaver(), acorn).status_code in (401, 403)
+
+
+@pytest.mark.parametrize("way_in", ["directory", "invitation"])
+def test_somebody_elses_departure_does_not_end_the_login_of_a_member_who_had_signed_up(
+    acorn, birch, corp, directory, way_in
+):
+    directory.send("delete", directory.add("leaver@corp.example"))
+    user = make_person(birch, email=ADA).user
+    set_password(user)
+    let_a_day_pass()
+    if way_in == "directory":
+        directory.add(ADA)
+    else:
+        make_membership(acorn, user=user, role="developer")
+    Membership.objects.filter(organization=birch, user=user).delete()
+    assert sign_in_at(by_lasting_id, corp, NEXT_HOLDER).status_code == 302
+    login = log_in(sign_in_as_leaver())
+    set_role("flowplane_system")
+
+    assert upgrade() == []
+    assert call(login).status_code == 200
 
 
 def test_a_rename_back_to_a_reused_account_brings_the_mark_back(birch, directory, entry):
@@ -251,6 +320,95 @@ def test_a_marked_member_cannot_become_the_owner(alice, api, entry):
     response = api(alice).post("/api/v1/organizations/current/transfer", body, format="json")
 
     assert (response.status_code, "Confirm or replace" in response.text) == (400, True)
+
+
+def test_an_operator_cannot_make_a_marked_account_the_owner(alice, acorn, entry):
+    upgrade()
+    User.objects.filter(pk=alice.user.pk).update(is_active=False)
+
+    with pytest.raises(InvalidMember, match="Choose another user"):
+        replace_owner(actor=SYSTEM, organization_id=acorn.pk, email=ADA)
+
+
+def test_only_another_owner_confirms_the_owners_account(alice, acorn, api, browser):
+    colleague = make_person(acorn)
+    User.objects.filter(pk=alice.user.pk).update(unconfirmed_organization_ids=[acorn.pk])
+    page = browser(alice).get(f"/members/{alice.membership.pk}/account")
+    assert "Another owner must review your account" in text_of(page)
+    assert "Confirm account" not in text_of(page)
+    set_role("flowplane_system")
+
+    refused = decide(api(alice), "confirm", alice.membership)
+
+    assert (refused.status_code, list_marked()) == (409, [alice.user.email])
+    api(alice).post(
+        "/api/v1/organizations/current/transfer", {"member_id": str(colleague.membership.pk)}, format="json"
+    )
+    set_role("flowplane_system")
+    assert (decide(api(colleague), "confirm", alice.membership).status_code, list_marked()) == (200, [])
+
+
+@pytest.mark.parametrize(
+    ("address", "is_confirmed", "is_allowed"),
+    [("ada@private.example", False, False), ("ada@private.example", True, True), (NEW, False, True)],
+)
+def test_the_leaver_cannot_take_the_organizations_mails_to_a_private_address(
+    alice, api, corp, entry, address, is_confirmed, is_allowed
+):
+    user = member().user
+    upgrade()
+    if is_confirmed:
+        decide(api(alice), "confirm", member())
+    EmailAddress.objects.create(user=user, email=address, verified=True)
+
+    page = sign_in_as_leaver().post("/accounts/email/", {"email": address, "action_primary": ""}, follow=True)
+
+    set_role("flowplane_system")
+    user.refresh_from_db()
+    assert user.email == (address if is_allowed else ADA)
+    assert ("must stay in a verified domain of “Acorn”" in text_of(page)) is not is_allowed
+
+
+def test_a_new_account_keeps_the_link_while_the_provider_sends_the_former_address(
+    alice, acorn, api, corp, directory, entry
+):
+    sign_in_at(by_lasting_id, corp, NEXT_HOLDER)
+    upgrade()
+    directory.rename(entry, NEW)
+
+    new_id = decide(api(alice), "replace", member(NEW)).json()["id"]
+
+    members = get_members(sign_in_at(by_lasting_id, corp, NEXT_HOLDER).client, acorn)
+    assert members.status_code == 200
+    assert AuditEvent.objects.filter(action="member.signed_in").latest("at").target_id == new_id
+
+
+def test_a_new_account_does_not_revive_a_link_to_a_name_that_has_passed_on(alice, api, corp, directory, entry):
+    sign_in_at(okta, corp, NEXT_HOLDER)
+    link = Membership.objects.values("subject_digest", "provider_address").get(pk=member().pk)
+    directory.rename(entry, NEW)
+    # Release 0.5.0 kept the link after a rename.
+    Membership.objects.filter(pk=member(NEW).pk).update(**link)
+    upgrade()
+    new_id = decide(api(alice), "replace", member(NEW)).json()["id"]
+
+    sign_in_at(okta, corp, hire(ADA))
+
+    assert not AuditEvent.objects.filter(action="member.signed_in", target_id=new_id).exists()
+
+
+def test_a_new_account_keeps_the_subscriptions_but_no_login(alice, acorn, api, region, entry):
+    (cluster,) = make_clusters(acorn, 1)
+    for model in (AlertSubscription, TaskSubscription):
+        model.objects.create(organization=acorn, cluster=cluster, membership=member())
+    login = log_in(sign_in_as_leaver())
+    set_role("flowplane_system")
+    upgrade()
+
+    new_id = decide(api(alice), "replace", member()).json()["id"]
+
+    assert [str(it.objects.get().membership_id) for it in (AlertSubscription, TaskSubscription)] == [new_id] * 2
+    assert call(login).status_code == 401
 
 
 @pytest.mark.parametrize(("action", "keeps_account"), [("confirm", True), ("replace", False)])

@@ -1,19 +1,38 @@
-"""The owner's decision on a member's unconfirmed account."""
+"""The owner's decision on a member's unconfirmed account, and what the account cannot do until then."""
 
 from __future__ import annotations
 
 from functools import partial
+from typing import Any, cast
 from uuid import UUID
 
+from allauth.account.views import EmailView
+from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
-from django.shortcuts import render
+from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_POST
 
+from common.errors import Conflict
 from console.views.common import call_and_redirect, organization_page
 from tenants import selectors
 from tenants.actor import Actor
+from tenants.models import User
 from tenants.roles import Permission
-from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account
+from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account, require_usable_as_primary
+
+
+class AddressesPage(EmailView):
+    """The page of an account's e-mail addresses."""
+
+    def post(self, request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponse:
+        """Refuse a primary address that would take an organization's mails to the account's earlier holder."""
+        if "action_primary" in request.POST:
+            try:
+                require_usable_as_primary(user=cast(User, request.user), address=request.POST.get("email", ""))
+            except Conflict as error:
+                messages.error(request, error.message)
+                return redirect("account_email")
+        return super().post(request, *args, **kwargs)
 
 
 @require_GET

@@ -10,6 +10,7 @@ import hashlib
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass
+from uuid import uuid4
 
 from django.db.models import QuerySet
 
@@ -126,6 +127,17 @@ def restore_link(member: Membership) -> None:
     if left and left.object_digest:
         member.object_digest = left.object_digest
         member.save(update_fields=["object_digest"])
+
+
+def copy_link(former: Membership, member: Membership) -> None:
+    """Give a membership the link of the one that it replaces, with the lost addresses that `has_passed_on` needs."""
+    fields = ["subject_digest", "name_digest", "object_digest", "provider_address"]
+    for name in fields:
+        setattr(member, name, getattr(former, name))
+    member.save(update_fields=fields)
+    for row in former_addresses(member.organization_id).filter(membership_id=former.pk, reason=AddressLoss.RENAMED):
+        row.pk, row.membership_id, row.account_id = uuid4(), member.pk, member.user_id
+        row.save(force_insert=True)
 
 
 def follow_names(member: Membership, *, before: list[str], after: list[str]) -> None:

@@ -6,20 +6,23 @@ See docs/design/access.md#unconfirmed-accounts.
 
 from __future__ import annotations
 
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from django.db import transaction
-from django.db.models import F, Func, Value
+from django.db.models import CASCADE, F, Func, ManyToOneRel, Value
 
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, Membership, ScimUser, User
+from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.recovery import LEAVING, confirmed_addresses
 from tenants.roles import Permission
+from tenants.scoping import acting_as, acting_in
 from tenants.services.address_reuse import create_stand_in, free_address
 from tenants.services.federation.addresses import claim_account
 from tenants.services.federation.domains import is_verified_address
+from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
 from tenants.services.groups import add_to_group
 from tenants.services.lost_addresses import block_resets
@@ -30,6 +33,12 @@ from tenants.services.organizations import lock_member, lock_organization, remov
 def confirm_account(*, actor: Actor, membership_id: UUID) -> Membership:
     """Record that nobody but the member has had their account. Raises `Conflict`, `NotFound`, `NotPermitted`."""
     member = _lock_unconfirmed(actor, membership_id)
+    # Company sign-in would prove no more, because whoever has the owner's password can change the provider.
+    if str(member.user_id) == actor.principal_id:
+        raise Conflict(
+            "You cannot confirm your own account, because an earlier holder could do so with its password. "
+            "Make another member the owner, who can confirm the account and then make you the owner again."
+        )
     remaining = Func(F("unconfirmed_organization_ids"), Value(actor.organization), function="array_remove")
     User.objects.filter(pk=member.user_id).update(unconfirmed_organization_ids=remaining)
     member.user.refresh_from_db()
@@ -55,9 +64,12 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
     entry = entries.filter(user=former.user_id).first()
     address = _find_address(former, entry)
     group_ids = list(former.places.values_list("group", flat=True))
+    new_id = uuid4()
+    _move_settings(former, new_id)
     remove_member(actor=actor, membership_id=former.pk)
     user = _separate_from(actor, former.user, address)
     member = Membership.objects.create(
+        id=new_id,
         organization_id=actor.organization,
         user=user,
         role=former.own_role or former.role,
@@ -66,6 +78,7 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
         awaited_address="" if address in confirmed_addresses(user) else address,
     )
     record_arrival(member, address)
+    copy_link(former, member)
     for group_id in group_ids:
         add_to_group(actor=actor, group_id=group_id, membership_id=member.pk)
     # The database computes this column again, and leaves no cluster to a member whose limited groups are gone.
@@ -77,6 +90,36 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
     changes = {"email": (former.user.email, user.email), "role": (None, member.role)}
     audit.record(actor, action="member.account_replaced", target=member, changes=changes)
     return member
+
+
+@transaction.atomic
+def require_usable_as_primary(*, user: User, address: str) -> None:
+    """Keep an organization's mails, which go to the primary address, from an account's earlier holder.
+
+    Raises:
+        Conflict: the account is unconfirmed in an organization that has not verified the address's domain.
+    """
+    with acting_as(user.pk):
+        members = list(Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user=user).select_related("organization"))
+    for member in members:
+        with acting_in(member.organization_id):
+            is_own_domain = is_verified_address(member.organization_id, address)
+        if not is_own_domain:
+            raise Conflict(
+                f"Your primary address must stay in a verified domain of “{member.organization.name}”, because "
+                "somebody else may have had your account before. Ask that organization’s owner to review the account."
+            )
+
+
+def _move_settings(former: Membership, new_id: UUID) -> None:
+    """Move the rows that Django would delete with a membership, such as subscriptions to mails.
+
+    What gives access, such as a login, is deleted by the database instead, and so never moves.
+    """
+    for relation in Membership._meta.get_fields(include_hidden=True):
+        if isinstance(relation, ManyToOneRel) and relation.on_delete is CASCADE:
+            column = relation.field.attname
+            relation.field.model._default_manager.filter(**{column: former.pk}).update(**{column: new_id})
 
 
 def _lock_unconfirmed(actor: Actor, membership_id: UUID) -> Membership:
