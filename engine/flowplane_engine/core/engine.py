@@ -108,6 +108,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.waits.forecasts import KeptInput
     from flowplane_engine.core.waits.reasons import WaitReason
+    from flowplane_engine.languages.bpmn.graph import Element
     from flowplane_engine.languages.dmn.evaluation import Evaluation
     from flowplane_engine.languages.dmn.model import Decision
 
@@ -660,6 +661,12 @@ class Engine:
             self._tokens.begin(instance)
         for path in paths:
             self._modifier.enter_path(instance, path)
+        self._execution.run()
+        return instance
+
+    def start_at_event(self, event: Element, variables: bytes, business_id: str) -> ElementInstance:
+        """Start an instance as if one of its start events had occurred. Only a scratch engine does this."""
+        instance = self._catcher.start_instance(event, variables, business_id=business_id)
         self._execution.run()
         return instance
 

@@ -20,6 +20,7 @@ from flowplane_engine.protocol.losses import Loss
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.protocol.types import about
+from flowplane_engine.protocol.versions import ReadVersions
 from flowplane_engine.storage.log.client import LogAccess
 from flowplane_engine.storage.log.heads import Head
 
@@ -418,7 +419,9 @@ NodeRequest: TypeAlias = (
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadEntries | WriteEntries | AppendEvents | ReadModels | ReadProgress | AskCell
+ViewRequest: TypeAlias = (
+    Command | ReadEntries | WriteEntries | AppendEvents | ReadModels | ReadVersions | ReadProgress | AskCell
+)
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+import json
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX, read_task_form
 from flowplane_engine.protocol.types import about
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.requests import AddForm
 
 
 class ModelForm(msgspec.Struct):
@@ -25,6 +29,11 @@ class TaskContent(msgspec.Struct):
     variables: bytes
     instance_key: int
     process_id: str
+
+
+def describe_linked(form: AddForm) -> ModelForm:
+    """Return a deployed form."""
+    return ModelForm("linked", form.form_id, form.content.decode(json.detect_encoding(form.content), "replace"))
 
 
 def describe_unlinked(xml: bytes, element_id: str, form_id: str | None, reference: str | None) -> ModelForm:

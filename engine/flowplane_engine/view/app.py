@@ -30,6 +30,7 @@ from flowplane_engine.view.monitors.tables import add_wait_functions
 from flowplane_engine.view.node_client.cells import CellViews, SendToCell
 from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.performance.tracker import PerformanceTracker
+from flowplane_engine.view.playing.player import Player
 from flowplane_engine.view.queries.camunda7.unsupported import UNSUPPORTED_TABLE
 from flowplane_engine.view.queries.saved_views import SAVED_VIEW_TABLE
 from flowplane_engine.view.queries.scans import Scans
@@ -63,6 +64,7 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.connectors import Models
     from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Command, Progress, Response, ViewSettings
+    from flowplane_engine.protocol.versions import ReadVersions, Versions
     from flowplane_engine.view.settings.replication.replicator import Replicator
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -80,6 +82,7 @@ class View:
         append_events: Callable[[bytes], Awaitable[Appended]] | None = None,
         *,
         read_models: Callable[[list[int]], Awaitable[Models]] | None = None,
+        read_versions: Callable[[ReadVersions], Awaitable[Versions]] | None = None,
         catch_up: Callable[[], Awaitable[None]] | None = None,
         send_to_cell: SendToCell | None = None,
     ) -> None:
@@ -144,6 +147,7 @@ class View:
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)
+        self.player = Player(read_versions, self.drafts)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.task_counters = TaskCounters(database)

@@ -20,6 +20,7 @@ from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
+from flowplane_engine.protocol.versions import ReadVersions, Versions
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.timeouts import timeout_unless
@@ -211,6 +212,7 @@ class ViewProcess:
             replicator,
             self._append_events,
             read_models=self._read_models,
+            read_versions=self._read_versions,
             catch_up=self._catch_up,
             send_to_cell=self._send_command,
         )
@@ -381,6 +383,9 @@ class ViewProcess:
 
     async def _read_models(self, known: list[int]) -> Models:
         return msgspec.msgpack.decode(await self._channel.request(messages.encode(ReadModels(known))), type=Models)
+
+    async def _read_versions(self, request: ReadVersions) -> Versions:
+        return msgspec.msgpack.decode(await self._channel.request(messages.encode(request)), type=Versions)
 
     async def _append_events(self, record: bytes) -> Appended:
         reply = await self._channel.request(messages.encode(AppendEvents(record)))

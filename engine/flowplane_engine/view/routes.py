@@ -25,6 +25,7 @@ from flowplane_engine.view.exports import routes as exports
 from flowplane_engine.view.monitors import case_routes, comparison_routes, key_routes
 from flowplane_engine.view.monitors import routes as monitors
 from flowplane_engine.view.performance import routes as performance
+from flowplane_engine.view.playing import routes as playing
 from flowplane_engine.view.queries import (
     attachments,
     diagram,
@@ -118,6 +119,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     sources.route,
     sender_keys.route,
     drafts.route,
+    playing.route,
     change_log.route,
     connectors.route,
     erasure.route,

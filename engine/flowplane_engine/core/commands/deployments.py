@@ -179,7 +179,7 @@ class Deployments:
         is_new = [not self._is_known(model) for _, model in read]
         for index, (_, model) in enumerate(read):
             if is_new[index]:
-                for kind, model_id in _list_callable(model):
+                for kind, model_id in list_callable(model):
                     versions[name_target(kind, model_id)] = catalogue.next_version(kind, model_id)
             else:
                 for kind, model_id, version in catalogue.deployed[self._find_latest(model).key]:
@@ -448,7 +448,7 @@ def identify_preview(state: State, models: Sequence[Model]) -> str:
     names = set()
     for model in models:
         names.add(identify_model(model))
-        names.update(_list_callable(model))
+        names.update(list_callable(model))
     keys = sorted(state.catalogue.find_latest(*name) for name in names)
     files = sorted(hashlib.sha256(content).hexdigest() for content in set(map(_content_of, models)))
     files += sorted(model.id for model in models if is_camunda7(model))
@@ -501,7 +501,8 @@ def _read_all(
     return read
 
 
-def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:
+def list_callable(model: Model) -> list[tuple[ResourceKind, str]]:
+    """Return the names by which processes call what a model defines."""
     if isinstance(model, DecisionFile):
         return [(ResourceKind.DECISION, decision.id) for decision in model.decisions]
     return [(kind_of(model), model.id)]

@@ -188,6 +188,11 @@ def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
     return [(kind, target) for _, kind, target, _ in _list_references(process) if target]
 
 
+def list_calls(process: Process) -> list[tuple[ResourceKind, str | None, bool]]:
+    """Return each model that a process may call, and whether a binding chooses its version. A computed id is None."""
+    return [(kind, target, bool(binding)) for _, kind, target, binding in _list_references(process) if target != ""]
+
+
 def list_numbered(process: Process) -> Iterator[str]:
     """Yield the names of the versions to which a process is bound by number, with `*` for a computed id or number."""
     for _, kind, target, binding in _list_links(process):

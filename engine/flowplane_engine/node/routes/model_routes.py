@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from base64 import b64decode, b64encode
+from base64 import b64encode
 from http import HTTPStatus
 from typing import Final, cast
 
@@ -28,6 +28,7 @@ from flowplane_engine.previews.bundles import (
     runs_as_camunda7,
 )
 from flowplane_engine.previews.changes import show_text
+from flowplane_engine.previews.files import decode_files
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
@@ -62,7 +63,7 @@ async def deploy_models(
 
     A dry run lists errors, warnings and changes, and counts the instances that could migrate.
     """
-    files = _decode(body.files)
+    files = decode_files([(file.name, file.content_base64) for file in body.files], schemas.MAX_BYTES)
     choice = DialectChoice(body.dialect or "")
     if body.dry_run:
         return await _preview(request, files, choice, body)
@@ -193,21 +194,6 @@ def _read_bases(body: schemas.NewDeployment) -> dict[str, str]:
 
 def _read_origins(body: schemas.NewDeployment) -> dict[str, FileOrigin]:
     return {it.name: FileOrigin(it.draft_id, it.source_cluster_id) for it in body.files}
-
-
-def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
-    decoded = {}
-    for file in files:
-        if file.name in decoded:
-            raise Refused(f"Two files are named {file.name}. Rename or remove one.")
-        try:
-            # The command `base64` breaks its lines.
-            decoded[file.name] = b64decode("".join(file.content_base64.split()), validate=True)
-        except ValueError:
-            raise Refused(f"The content of {file.name} is not in Base64.") from None
-    if (size := sum(map(len, decoded.values()))) > schemas.MAX_BYTES:
-        raise Refused(f"The files have {size:,} bytes, and a deployment can have at most {schemas.MAX_BYTES:,}.")
-    return decoded
 
 
 async def _read(request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice) -> Previewer:

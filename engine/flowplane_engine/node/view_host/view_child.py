@@ -22,6 +22,7 @@ from flowplane_engine.node.view_host.history_lag import HistoryLag
 from flowplane_engine.node.view_host.history_limit import HistoryLimit
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.node.view_host.view_commands import run_view_command
+from flowplane_engine.previews.versions import collect_versions
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.protocol.connectors import ReadModels
@@ -38,6 +39,7 @@ from flowplane_engine.protocol.messages import (
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
+from flowplane_engine.protocol.versions import ReadVersions
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
@@ -307,6 +309,10 @@ class ViewChild:
                 return messages.encode(await self.ask_cell(request))
             case ReadModels():
                 return messages.encode(read_models(self._node, request))
+            case ReadVersions():
+                # A follower may lack a version whose deployment was just acknowledged.
+                await self._wait_for_acknowledged()
+                return messages.encode(collect_versions(self._node.list_states()[0], request))
             case AppendEvents():
                 try:
                     appended = await self._services.events.append(request.record)

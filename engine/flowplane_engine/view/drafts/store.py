@@ -76,6 +76,14 @@ class DraftStore:
             self.reload()
         return draft
 
+    def read_defining(self, kind: str, model_id: str) -> tuple[str, StoredDraft] | None:
+        """Return the last changed draft that has a process, decision or form, with its id."""
+        for listed in sorted(self.listed.values(), key=lambda it: it["changed_at"], reverse=True):
+            has_model = any((model["kind"], model["id"]) == (kind, model_id) for model in listed["models"])
+            if has_model and (draft := self.read(listed["id"])):
+                return listed["id"], draft
+        return None
+
     def write(self, draft_id: str, draft: StoredDraft | None) -> None:
         """Replace or delete a draft. Raises `OSError`."""
         self._store.write_model(draft_id, StoredDraft, draft, DRAFTS_FOLDER)

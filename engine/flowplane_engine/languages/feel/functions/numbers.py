@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import random
 from decimal import Decimal
 from typing import Any
 
 from flowplane_engine.languages.feel import arithmetic
 from flowplane_engine.languages.feel.arithmetic import DECIMAL128, Number, simplify
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.feel.functions.registry import builtin
 
-_random = random.SystemRandom()
 _MIN_SCALE, _MAX_SCALE = -6111, 6176
 _MODES = ("UP", "DOWN", "CEILING", "FLOOR", "HALF_UP", "HALF_DOWN", "HALF_EVEN")
 
@@ -84,7 +83,7 @@ def exponential(number: Number) -> Number:
 @builtin("random number()")
 def make_random_number() -> Number:
     """Return a random number in [0, 1)."""
-    return simplify(Decimal(repr(_random.random())))
+    return simplify(Decimal(repr(CHANCE.draw_number())))
 
 
 def _register_parity(name: str, remainder: int) -> None:

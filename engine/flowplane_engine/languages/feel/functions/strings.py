@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import base64
 import re
-import uuid
 from typing import Any
 
 from flowplane_engine.languages.feel.arithmetic import Number, read_number
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.functions.registry import builtin
 from flowplane_engine.languages.feel.text import write_for_people
@@ -86,7 +86,7 @@ def join_within(context: Context, texts: list[str | None], *around: str | None) 
 @builtin("uuid()")
 def make_uuid() -> str:
     """Return a new UUID."""
-    return str(uuid.uuid4())
+    return CHANCE.draw_uuid()
 
 
 @builtin("is blank(string: string)")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.task_work import find_task_for
@@ -13,7 +12,13 @@ from flowplane_engine.languages.bpmn.assignments import read_attribute
 from flowplane_engine.languages.forms.merging import NotInForm
 from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.node.gateway.calls.user_task_rows import UserTaskRow
-from flowplane_engine.protocol.task_forms import ModelForm, TaskContent, describe_unlinked, upload_prefix
+from flowplane_engine.protocol.task_forms import (
+    ModelForm,
+    TaskContent,
+    describe_linked,
+    describe_unlinked,
+    upload_prefix,
+)
 from flowplane_engine.support.references import find_references
 
 if TYPE_CHECKING:
@@ -35,9 +40,7 @@ async def read_task_content(partition: Partition, request: WorkFor) -> TaskConte
         instance = task.process_instance
         reference = read_attribute(row.headers, "externalReference") or read_attribute(row.headers, "formKey")
     if linked:
-        form = ModelForm(
-            "linked", linked.form_id, linked.content.decode(json.detect_encoding(linked.content), "replace")
-        )
+        form = describe_linked(linked)
     else:
         form_id = element.job.form_id if element.job else ""
         form = await asyncio.to_thread(describe_unlinked, xml, element.id, form_id, reference)

@@ -34,9 +34,11 @@ SELECT is_partial OR key <= coalesce(earlier_key, key) OR w.position != p.positi
     iif(w.position = p.position, gap_number, coalesce(number, 0)), started_at,
     (SELECT coalesce(max(number), 0) FROM variable_writes WHERE instance = ?1 AND document IS NULL)
 FROM instances LEFT JOIN write_positions w ON w.id = ?2 LEFT JOIN partitions p ON p.id = ?2 WHERE key = ?1"""
-_WRITES: Final = """
+_KEPT_WRITES: Final = """
 SELECT number, last_key, scope, source, written_at, document, long_values FROM variable_writes
-WHERE instance = ? AND scope IN (SELECT value FROM json_each(?)) AND document NOT NULL ORDER BY number"""
+WHERE instance = ? AND document NOT NULL"""
+_ALL_WRITES: Final = f"{_KEPT_WRITES} ORDER BY number"
+_WRITES: Final = f"{_KEPT_WRITES} AND scope IN (SELECT value FROM json_each(?)) ORDER BY number"
 _PERIOD: Final = "SELECT started_at, ended_at, key + end_distance FROM elements WHERE key = ?"
 _LONG: Final = f"SELECT {select_value('v')} FROM {{}} v WHERE (instance, scope, name, size) = (?1, ?2, ?3, ?4)"
 _UNCHANGED: Final = f"""
@@ -48,12 +50,14 @@ WHERE instance = ?"""
 _NAMES: Final = f"SELECT name FROM {variables_of('?1')} WHERE scope = ?1 ORDER BY rowid"
 _WHOLE: Final = f"""
 SELECT {select_value("l")} FROM variables v CROSS JOIN large_values l USING (scope, name)
-WHERE (v.instance, v.scope, v.name, v.size, {select_value("v")}) = (?1, ?1, ?2, ?3, ?4)"""
+WHERE (v.instance, v.scope, v.name, v.size, {select_value("v")}) = (?1, ?2, ?3, ?4, ?5)"""
 # A value's size, with its text or its checksum. None stands for an unknown one.
 _Value: TypeAlias = tuple[int, str | int] | None
 
 
-class _Write(NamedTuple):
+class Write(NamedTuple):
+    """A row of `variable_writes`."""
+
     number: int
     last_key: int
     scope: int
@@ -63,6 +67,7 @@ class _Write(NamedTuple):
     long_values: str | None
 
     def read_values(self) -> dict[str, _Value]:
+        """Return the size of each value, with its text or its checksum."""
         values: dict[str, _Value] = {name: (len(it), store_value(it)) for name, it in split(self.variables).items()}
         if self.long_values:
             values.update(msgspec.json.decode(self.long_values, type=dict[str, tuple[int, int]]))
@@ -92,7 +97,7 @@ class VariableHistory:
         started_at, ended_at, end_key = self._execute(_PERIOD, (key,)).fetchone()
         seen = {scope: {} if self._is_whole else self._read_unchanged(scope, started_at) for scope in self._scope_names}
         latest: dict[int, dict[str, _Value]] = {scope: {} for scope in seen}
-        changes: dict[int, list[tuple[_Write, str, _Value, _Value, bool]]] = {key: [], FROM_CLIENT: []}
+        changes: dict[int, list[tuple[Write, str, _Value, _Value, bool]]] = {key: [], FROM_CLIENT: []}
         is_complete = self._is_whole
         has_sources = True
         for write in self._read_writes(list(seen)):
@@ -145,14 +150,28 @@ class VariableHistory:
         else:
             values = self._read_unchanged(instance, self._started_at + 1)
             is_complete = False
-        texts = {name: text for name, it in values.items() if (text := self._read_whole(name, it))}
+        texts = {name: text for name, it in values.items() if (text := self._read_whole(instance, name, it))}
         encoded = join({name: msgspec.Raw(text) for name, text in texts.items()}).decode()
         return {"document": encoded, "is_complete": is_complete and len(texts) == len(values)}
 
-    def _read_writes(self, scopes: list[int]) -> list[_Write]:
-        return [_Write(*row) for row in self._execute(_WRITES, (self._instance, to_json(scopes)))]
+    def list_all_writes(self) -> list[Write] | None:
+        """Return the instance's writes in their order, or None if any may be missing."""
+        if not self._is_whole:
+            return None
+        return [Write(*row) for row in self._execute(_ALL_WRITES, (self._instance,))]
 
-    def _read_values(self, write: _Write) -> dict[str, _Value]:
+    def read_written(self, write: Write) -> dict[str, msgspec.Raw] | None:
+        """Return all variables of a write, or None if the history lacks a value or a part of one."""
+        if not write.long_values and write.number != self._inheriting_write:
+            return split(write.variables)
+        texts = {name: self._read_whole(write.scope, name, it) for name, it in self._read_values(write).items()}
+        values = {name: msgspec.Raw(text) for name, text in texts.items() if text}
+        return values if len(values) == len(texts) else None
+
+    def _read_writes(self, scopes: list[int]) -> list[Write]:
+        return [Write(*row) for row in self._execute(_WRITES, (self._instance, to_json(scopes)))]
+
+    def _read_values(self, write: Write) -> dict[str, _Value]:
         """Return all that was written: the short values in their order, and then the long ones."""
         values = write.read_values()
         if write.number != self._inheriting_write:
@@ -178,14 +197,15 @@ class VariableHistory:
         rows = self._execute(query, (self._instance, scope, name, size)).fetchall()
         return next((text for (text,) in rows if compute_checksum(text) == content), None)
 
-    def _read_whole(self, name: str, value: _Value) -> str | None:
-        text = self._read_text(self._instance, name, value)
+    def _read_whole(self, scope: int, name: str, value: _Value) -> str | None:
+        text = self._read_text(scope, name, value)
         if value is None or value[0] <= MAX_VALUE_BYTES:
             return text
         # The checksum covers only the start, so the variable must not have been written again.
-        if sum(to_json(name) in (it.long_values or "") for it in self._read_writes([self._instance])) > 1:
+        if sum(to_json(name) in (it.long_values or "") for it in self._read_writes([scope])) > 1:
             return None
-        return next((it for (it,) in self._execute(_WHOLE, (self._instance, name, value[0], text)).fetchall()), None)
+        rows = self._execute(_WHOLE, (self._instance, scope, name, value[0], text)).fetchall()
+        return next((whole for (whole,) in rows), None)
 
     def _describe(self, scope: int, name: str, value: _Value) -> schemas.PastVariable:
         text = self._read_text(scope, name, value)
@@ -201,7 +221,7 @@ class VariableHistory:
         }
 
     def _describe_change(
-        self, write: _Write, name: str, value: _Value, before: _Value, is_new: bool
+        self, write: Write, name: str, value: _Value, before: _Value, is_new: bool
     ) -> schemas.VariableChange:
         return {
             **self._describe(write.scope, name, value),
