@@ -237,7 +237,7 @@ SENTENCES: dict[str, str] = {
     "support_access.opened": "Used support access to read workflows",
     "support_access.revoked": "Revoked support access",
     **{action.audit_action: action.sentence.capitalize() for action in ACTIONS},
-    **{rule.action: rule.sentence for rule in (*RULES.values(), *SERIES_RULES.values())},
+    **{rule.action: rule.sentence for rule in (*RULES.values(), *SERIES_RULES.values()) if rule.action},
 } | {
     f"operator.{kind}.{verb}": f"{verb.capitalize()} {target}"
     for kind, target in _OPERATOR_TARGETS.items()

@@ -31,6 +31,7 @@ class Rule(NamedTuple):
     """How one operation is audited.
 
     Attributes:
+        action: empty for an operation that changes nothing, and so has no audit event.
         sentence: what the audit page shows for the action. Its subject is the event's actor.
         of_request: what is known even if the view does not confirm. It gets the body, and the path's part as `id`.
         of_response: what is added once the view has.
@@ -91,7 +92,10 @@ _READ = Permission.WORKFLOWS_READ
 _MODELS = Permission.MODELS_WRITE
 # An import has thousands of some requests.
 _HOUR = timedelta(hours=1)
+_PLAYS_MODELS = Rule("", "", needs=_MODELS)
 RULES = {
+    "run_model": _PLAYS_MODELS,
+    "replay_instances": _PLAYS_MODELS,
     "start_repair": Rule(
         "cluster.repair_started", "Started a batch operation", lambda body: _type_of(body["action"]), _summarize
     ),

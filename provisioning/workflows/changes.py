@@ -161,6 +161,8 @@ def _run(
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return warn_of_unknown_groups(actor, body, call()) if route.id == "deploy_models" else call()
     rule = RULES[route.id]
+    if not rule.action:
+        return call()
     known = rule.of_request(body | {"id": name})
 
     def record(changes: audit.Changes) -> None:

@@ -73,10 +73,8 @@ def computed_actions() -> dict[str, list[str]]:
 
 
 def test_every_recorded_action_has_a_sentence() -> None:
-    found, computed = (
-        actions_in_source() | {rule.action for rule in (*RULES.values(), *SERIES_RULES.values())},
-        computed_actions(),
-    )
+    found = actions_in_source() | {rule.action for rule in (*RULES.values(), *SERIES_RULES.values()) if rule.action}
+    computed = computed_actions()
     found |= {action.audit_action for action in (*ACTIONS, *CONTROLS)} | {UNKNOWN_CHANGE, CONTINUED_AFTER_LOSS}
     assert {name for name in found if "{}" in name} == computed.keys()
     actions = {action for name in found for action in computed.get(name, [name])}
