@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.engine import Engine, FinishedInstance
     from flowplane_engine.core.tables.instances import ElementInstance, Wait
-    from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
+    from flowplane_engine.languages.bpmn.graph import Element, Process, SequenceFlow
 
 MAX_STEPS: Final = 20_000
 MAX_WRITTEN_MEGABYTES: Final = 16
@@ -229,19 +229,21 @@ class Play:
         if not target.incoming:
             return None
         if target not in self._flows_into:
-            self._index_flows(target)
+            self._index_flows(target.process)
         if flow := self._flows_into[target].get(position):
             self.flows[flow] = None
         return flow
 
-    def _index_flows(self, target: Element) -> None:
-        for element in filter(None, target.process.elements):
+    def _index_flows(self, process: Process) -> None:
+        elements = list(filter(None, process.elements))
+        self._flows_into |= {element: {} for element in elements}
+        for element in elements:
             for flow in element.outgoing:
-                flows = self._flows_into.setdefault(flow.target, {})
-                flows[flow.index] = flow
-                # The event behind an event-based gateway is entered without a position.
-                if flow.target is not element and flow.target in element.catches:
-                    flows[-1] = flow
+                self._flows_into[flow.target][flow.index] = flow
+        for flow in process.flows.values():
+            # The event behind an event-based gateway is entered without a position.
+            if flow.target is not flow.source and flow.target in flow.source.catches:
+                self._flows_into[flow.target][-1] = flow
 
     def _add(self, key: int, element: Element, parent_key: int, flow: SequenceFlow | None) -> None:
         parent = self.by_key.get(parent_key)

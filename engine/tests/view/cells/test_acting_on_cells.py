@@ -5,13 +5,24 @@ from base64 import b64decode, b64encode
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from tests.core.partitions import key_at
-from tests.languages.bpmn.build import catch, end, message, process, receive_task, service_task, signal, start
+from tests.languages.bpmn.build import (
+    catch,
+    end,
+    message,
+    process,
+    receive_task,
+    script_task,
+    service_task,
+    signal,
+    start,
+)
 from tests.languages.dmn.build import DISCOUNT
 from tests.node.camunda7.client import RECEIVE, Api, external, model, new_name, step, values
 from tests.node.cells.cells import Cells
 from tests.node.process import has_unhandled_failure
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient
+from tests.view.playing.test_process import play, work
 
 from tests.waiting import wait_until
 
@@ -287,3 +298,17 @@ def test_a_node_of_a_cell_that_is_not_added_yet_answers_like_the_others(tmp_path
             assert send(client, "GET", "limits")["instance_megabytes"] == 7
             assert send(client, "POST", f"processes/{name}/cancellation")["count"] == 1
         assert cluster.nodes[0].status()["open_partitions"] == 1
+
+
+def test_a_replay_judges_the_instances_of_both_cells(client, name):
+    keys = start_orders(client, name)
+    work(client, name)
+    client.ask("instances")
+    steps = script_task("check", "=assert(total, total > 0)", "checked"), service_task("pay", name)
+    changed = process(start(), *steps, end(), process_id=name)
+
+    replay = wait_until(lambda: (it := play(client, "replays", changed)) and not it["is_cut_short"] and it)
+
+    assert (replay["instance_count"], replay["other_path_count"]) == (len(keys), len(keys) - 1)
+    assert replay["findings"][0]["samples"][0]["instance_key"] == keys[0]
+    assert play(client, "test-runs", changed, variables={"total": 1})["waits"][0]["name"] == name

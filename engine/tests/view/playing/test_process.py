@@ -1,0 +1,68 @@
+"""A real node plays in a process of its own, which no model can make the view wait for."""
+
+from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
+
+import psutil
+import pytest
+from tests.languages.bpmn.build import call, end, exclusive, process, service_task, start, task
+from tests.node.rest.client import result_of
+from tests.view.client import find_view
+from tests.view.playing.scenario import describe_files
+from tests.view.playing.test_replays import claim
+
+from tests.waiting import wait_until
+
+pytestmark = pytest.mark.product
+
+
+def play(client, path, *files, **body):
+    """A machine that runs other tests may need a second request to start the process."""
+
+    def ask():
+        response = client.request("POST", path, json={"files": describe_files(*files), **body})
+        return response.status_code not in (422, 503) and response
+
+    return result_of(wait_until(ask))
+
+
+def work(client, *job_types, **result):
+    for job_type in job_types:
+        for job in client.take_jobs(job_type):
+            client.post(f"jobs/{job['jobKey']}/completion", variables=result if job_type == "score" else {})
+
+
+def test_a_run_takes_called_models_from_drafts_or_the_cluster_and_a_replay_reads_the_history(client):
+    caller = process(start(), call("claim", "process"), end(), process_id="caller")
+    draft = process(start(), service_task("drafted"), end())
+    client.deploy(claim())
+    for score in (10, 80, 99):
+        client.start()
+        work(client, "score", "review", "pay", score=score)
+    body = {"name": "Claim", "file_type": "bpmn", "content_base64": b64encode(draft).decode()}
+    result_of(client.request("PUT", "drafts/claim", json=body))
+    client.ask("instances")
+
+    deployed, drafted = (play(client, "test-runs", caller, uses_drafts=it) for it in (False, True))
+    replay = wait_until(lambda: (it := play(client, "replays", claim("=risk > 85"))) and not it["is_cut_short"] and it)
+
+    assert [deployed["waits"][0]["element_id"], deployed["models"][0]["version"]] == ["score", 1]
+    assert [drafted["waits"][0]["element_id"], drafted["models"][0]["draft_id"]] == ["drafted", "claim"]
+    assert replay["summary"] == '1 of 3 would take another path at "Check risk".'
+    assert len(client.keys()) == 3
+
+
+def test_the_view_answers_while_the_player_hangs_and_the_next_run_gets_a_new_one(node, client):
+    endless = process(start(), exclusive("again"), task("spin"), "again")
+    assert play(client, "test-runs", endless)["state"] == "stopped"
+    (player,) = find_view(node).children()
+
+    player.suspend()
+    with ThreadPoolExecutor() as threads:
+        hanging = threads.submit(client.request, "POST", "test-runs", json={"files": describe_files(claim())})
+        assert client.keys() == []
+        refusal = hanging.result()
+
+    assert (refusal.status_code, refusal.json()["title"]) == (422, "TOO_LARGE")
+    wait_until(lambda: not psutil.pid_exists(player.pid))
+    assert play(client, "test-runs", claim())["state"] == "waiting"

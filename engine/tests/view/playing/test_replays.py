@@ -1,0 +1,283 @@
+"""A replay says what recorded instances would do with other files, and says so when it cannot know."""
+
+import pytest
+from flowplane_engine.core.records.requests import ClusterVariable
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from tests.core.camunda7 import build as camunda7
+from tests.languages.bpmn.build import (
+    boundary,
+    call,
+    catch,
+    end,
+    error,
+    exclusive,
+    flow,
+    loop,
+    message,
+    process,
+    receive_task,
+    script_task,
+    service_task,
+    start,
+    task,
+    timer,
+    when,
+)
+from tests.languages.dmn.build import DISCOUNT, decision_task
+from tests.view.playing.scenario import PlayScenario
+
+SCORES = (10, 71, 80, 85, 86, 99)
+
+
+def claim(condition="=risk > 70", first=None, process_id="process"):
+    return process(
+        start(),
+        first or service_task("score", outputs={"risk": "=score"}),
+        exclusive("check", default="low", name="Check risk"),
+        when(condition),
+        service_task("review", name="Review"),
+        exclusive("merge"),
+        service_task("pay"),
+        end(),
+        ["check", flow("low"), "merge"],
+        process_id=process_id,
+    )
+
+
+def finish(scenario, **results):
+    """Complete every job, each after a second."""
+    while jobs := scenario.jobs():
+        scenario.wait(1)
+        scenario.complete(jobs[0], results.get(jobs[0]))
+
+
+def record(*files, scores=SCORES, process_id="process", **variables):
+    scenario = PlayScenario(*files)
+    scenario.started = []
+    for score in scores:
+        scenario.started.append(scenario.start({"total": score, **variables}, process_id, business_id=f"C-{score}"))
+        finish(scenario, score={"score": score, "rating": 100 - score})
+    return scenario
+
+
+def verdicts(scenario, *files, **body):
+    predictions = scenario.predict(*files, **body)
+    return [predictions[key].verdict for key in sorted(predictions)]
+
+
+def only(scenario, *files, **body):
+    (prediction,) = scenario.predict(*files, **body).values()
+    return prediction
+
+
+def test_a_changed_threshold_reroutes_the_instances_between_both_values():
+    scenario = record(claim())
+    before = scenario.engine.snapshot(), scenario.database.total_changes
+
+    replay = scenario.replay(claim("=risk > 85"))
+
+    assert replay["summary"] == '3 of 6 would take another path at "Check risk".'
+    assert [replay[f"{it}_count"] for it in ("same_path", "other_path", "new_incident", "cannot_tell")] == [3, 3, 0, 0]
+    (finding,) = replay["findings"]
+    assert (finding["element_id"], finding["next_element_id"]) == ("check", "merge")
+    assert [it["business_key"] for it in finding["samples"]] == ["C-85", "C-80", "C-71"]
+    assert (scenario.engine.snapshot(), scenario.database.total_changes) == before
+
+
+def test_a_changed_mapping_gets_the_workers_whole_result_and_a_failing_one_is_a_new_incident():
+    scenario = record(claim())
+    by_rating = claim(first=service_task("score", outputs={"risk": "=rating"}))
+    checked = claim(first=service_task("score", outputs={"risk": "=assert(score - 10, score < 86)"}))
+
+    assert verdicts(scenario, by_rating) == ["other_path"] * 6
+    summary = scenario.replay(checked)["summary"]
+    assert summary == '2 of 6 would take another path at "Check risk", and 2 would get an incident at "score".'
+
+
+def test_a_changed_decision_replays_the_instances_that_have_evaluated_it_in_a_called_process():
+    called = claim("=result > 0", decision_task("rate", "discount"), "called")
+    scenario = record(DISCOUNT, called, process(start(), call("claim", "called"), end()), scores=(50, 120, 200))
+    scenario.do(scenario.engine.deploy, [("other.bpmn", process(start(), end(), process_id="other"))])
+    scenario.start(process_id="other")
+
+    replay = scenario.replay(DISCOUNT.replace(b"100", b"150"))
+
+    assert (replay["instance_count"], replay["other_path_count"]) == (3, 1)
+    assert [(it["process_id"], it["samples"][0]["instance_key"]) for it in replay["findings"]] == [
+        ("called", str(scenario.started[1]))
+    ]
+
+
+def test_a_changed_rule_and_output_parameter_of_camunda_7_are_replayed_with_their_types():
+    def make_files(limit, factor):
+        table = camunda7.table(
+            "risk", "points", {"high": "boolean"}, [[f"< {limit}", "false"], [f">= {limit}", "true"]]
+        )
+        outputs = camunda7.parameters(outputs={"points": f"${{score * {factor}}}", "day": "${since.getTime()}"})
+        rule = {"c_decisionRef": "risk", "c_resultVariable": "high", "c_mapDecisionResult": "singleEntry"}
+        model = camunda7.line(
+            camunda7.external("score", outputs, camunda7.listener("end", "execution.setVariable('seen', true)")),
+            camunda7.node("businessRuleTask", "rate", **rule),
+            camunda7.node("exclusiveGateway", "check", default="check-paid"),
+            beside=camunda7.node("endEvent", "paid")
+            + camunda7.node("endEvent", "refused")
+            + camunda7.flow("check", "paid")
+            + camunda7.flow("check", "refused", condition="${high}"),
+        )
+        return camunda7.decisions(table), model
+
+    scenario = PlayScenario()
+    scenario.do(scenario.engine.deploy, list(zip("ab", make_files(70, 1), strict=True)), choice=DialectChoice.CAMUNDA7)
+    for score in (30, 40, 80):
+        scenario.start()
+        scenario.wait(1)
+        result = camunda7.typed({"score": score, "since": ("2030-01-01T00:00:00.000+0000", "Date")})
+        scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, result)
+
+    assert verdicts(scenario, make_files(90, 1)[0], dialect="camunda7") == ["same_path", "same_path", "other_path"]
+    assert verdicts(scenario, make_files(70, 2)[1], dialect="camunda7") == ["same_path", "other_path", "same_path"]
+
+
+def test_a_shorter_deadline_is_certain_and_a_longer_one_is_not_known_beyond_the_old_one():
+    def waiting(duration):
+        late = [boundary("late", "paid", timer(duration), name="Too late"), end("lapsed")]
+        return process(start(), receive_task("paid", message("paid", "=1")), end(), late)
+
+    scenario = PlayScenario(waiting("PT60S"))
+    for seconds in (10, 40, 61):
+        scenario.start()
+        scenario.wait(seconds)
+        scenario.publish("paid", "1")
+
+    assert verdicts(scenario, waiting("PT30S")) == ["same_path", "other_path", "same_path"]
+    assert verdicts(scenario, waiting("PT90S")) == ["same_path", "same_path", "cannot_tell"]
+    assert verdicts(scenario, waiting("PT40S"))[1] == "cannot_tell"
+
+
+def test_a_longer_pause_keeps_the_verdict_while_nothing_can_race():
+    def pausing(duration, *beside):
+        return process(start(), catch("rest", timer(duration)), service_task("pay"), end(), *beside)
+
+    late = [boundary("late", "pay", timer("PT1H")), end("lapsed")]
+    for beside, verdict in (((), "same_path"), ((late,), "cannot_tell")):
+        scenario = PlayScenario(pausing("PT5S", *beside))
+        scenario.start()
+        scenario.wait(5)
+        finish(scenario)
+        assert verdicts(scenario, pausing("PT50S", *beside)) == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("changed", "reason"),
+    [
+        (claim(first=service_task("score", "other-worker", outputs={"risk": "=score"})), "no result"),
+        (claim(first=service_task("score", inputs={"strict": "=true"}, outputs={"risk": "=score"})), "other variables"),
+        (claim("=risk > 70 and random number() < 2"), "random"),
+        (claim().replace(b'"start"', b'"begin"'), ""),
+        (process(start(), exclusive("again"), task("spin"), "again"), "20,000 steps"),
+    ],
+    ids=["other job type", "other input", "chance", "other start", "endless"],
+)
+def test_what_the_history_cannot_know_gets_no_guess(changed, reason):
+    scenario = record(claim(), scores=(80, 90))
+
+    predictions = list(scenario.predict(changed).values())
+
+    assert [it.verdict for it in predictions] == ["cannot_tell" if reason else "other_path"] * 2
+    assert reason in predictions[0].message
+
+
+def test_a_new_subscription_may_have_got_a_message_that_nobody_has_recorded():
+    scenario = record(process(start(), service_task("pay"), end()), scores=(1,))
+    stopped = [boundary("stop", "pay", message("stop", "=total")), end("stopped")]
+
+    prediction = only(scenario, process(start(), service_task("pay"), end(), stopped))
+
+    assert (prediction.verdict, prediction.element_id) == ("cannot_tell", "stop")
+
+
+def test_an_instance_that_its_own_version_does_not_reproduce_gets_no_verdict():
+    scenario = PlayScenario(claim("=risk > camunda.vars.env.limit"))
+    scenario.do(scenario.engine.change_cluster_variable, ClusterVariable("limit", value=b"70"))
+    for score in (80, 99):
+        scenario.start()
+        finish(scenario, score={"score": score})
+    scenario.activate(scenario.start(), "pay")
+    finish(scenario, score={"score": 99})
+    scenario.start()
+    scenario.do(scenario.engine.throw_error, scenario.all_jobs()[0].key, "UNKNOWN")
+    scenario.resolve()
+    finish(scenario, score={"score": 99})
+    scenario.do(scenario.engine.change_cluster_variable, ClusterVariable("limit", value=b"90"))
+
+    assert verdicts(scenario, claim()) == ["cannot_tell", "same_path", "cannot_tell", "cannot_tell"]
+
+
+def test_repairs_retries_errors_and_cancellations_are_replayed_and_an_old_incident_is_not_new():
+    declined = process(
+        start(), service_task("pay"), end(), [boundary("no", "pay", error("NO"), outputs={"why": "=code"}), end("b")]
+    )
+    scenario = PlayScenario(claim())
+    repaired = scenario.start()
+    scenario.do(scenario.engine.fail_job, scenario.take("score")[0].key, 0, 0, "Down")
+    scenario.wait(1)
+    scenario.resolve()
+    finish(scenario)
+    scenario.wait(1)
+    scenario.set(repaired, risk=99)
+    scenario.resolve()
+    finish(scenario)
+    cancelled = scenario.start()
+    finish(scenario)
+    scenario.do(scenario.engine.cancel_instance, cancelled)
+
+    assert verdicts(scenario, claim() + b" ") == ["same_path", "same_path"]
+    assert verdicts(scenario, claim("=risk > 100")) == ["other_path", "same_path"]
+    scenario = PlayScenario(declined)
+    scenario.start()
+    scenario.do(scenario.engine.throw_error, scenario.all_jobs()[0].key, "NO", "", b'{"code": 5}')
+    assert verdicts(scenario, declined.replace(b"=code", b"=assert(code, code = 5)")) == ["same_path"]
+    assert verdicts(scenario, declined.replace(b'"NO"', b'"OTHER"')) == ["new_incident"]
+
+
+def test_long_values_items_times_and_uuids_are_no_obstacle():
+    def packing(items):
+        return process(
+            start("ordered", message("ordered")),
+            script_task("stamp", "=[now(), uuid()]", "stamp"),
+            service_task("list"),
+            service_task("pack", loop=loop(items, item="item", results="boxes", result="=item")),
+            end(),
+        )
+
+    scenario = PlayScenario(packing("=items"))
+    scenario.publish("ordered", "A-1", {"note": "n" * 100_000})
+    finish(scenario, list={"items": ["i" * 200] * 4}, pack={"box": "b" * 500})
+
+    assert verdicts(scenario, packing("=items[true]")) == ["same_path"]
+    assert only(scenario, packing("=sublist(items, 1, 3)")).message == 'It would run "pack" less often.'
+
+
+def test_a_gap_a_deleted_version_and_the_end_of_the_time_are_reported():
+    scenario = PlayScenario(claim())
+    scenario.is_following = False
+    scenario.start()
+    scenario.continue_from_snapshot()
+    finish(scenario, score={"score": 1})
+    assert "lacks a part" in only(scenario, claim("=true")).message
+
+    scenario = record(claim(), scores=(80,))
+    assert scenario.replay(claim("=true"), seconds=-1)["is_cut_short"]
+    first = scenario.engine.state.latest["process"].key
+    scenario.do(scenario.engine.deploy, [("model.bpmn", claim("=false"))])
+    assert verdicts(scenario, claim("=true")) == ["same_path"]
+    scenario.do(scenario.engine.delete_resource, first)
+    assert "no longer deployed" in only(scenario, claim("=true")).message
+
+
+def test_the_limit_takes_the_last_ended_and_invalid_or_unused_files_replay_nothing():
+    scenario = record(claim())
+
+    assert list(scenario.predict(claim("=true"), limit=2)) == scenario.started[:-3:-1]
+    assert scenario.replay(claim("=1 +"))["errors"]
+    assert scenario.replay(claim(process_id="new"))["summary"].startswith("No ended instance")
