@@ -15,11 +15,12 @@ class Chance:
     """Nobody can foresee it, except within `repeating`.
 
     Attributes:
-        drawn_numbers: how many numbers it has given so far.
+        drawn_numbers, drawn_uuids: how many of each it has given so far.
     """
 
     def __init__(self) -> None:
         self.drawn_numbers = 0
+        self.drawn_uuids = 0
         self._source: random.Random = random.SystemRandom()
 
     def draw_number(self) -> float:
@@ -29,6 +30,7 @@ class Chance:
 
     def draw_uuid(self) -> str:
         """Return a UUID of version 4."""
+        self.drawn_uuids += 1
         return str(uuid.UUID(int=self._source.getrandbits(128), version=4))
 
     @contextmanager

@@ -15,7 +15,8 @@ import msgspec
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Request
 from flowplane_engine.protocol.versions import ReadVersions, Versions
-from flowplane_engine.view.playing.jobs import LENGTH, DraftContent, Finished, Job, ReadDraft, RunJob, pack
+from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.view.playing.jobs import LENGTH, READY, DraftContent, Finished, Job, ReadDraft, RunJob, pack
 from flowplane_engine.view.playing.replays import replay
 from flowplane_engine.view.playing.runs import run
 from flowplane_engine.view.playing.schemas import NewReplay, NewTestRun
@@ -32,12 +33,18 @@ def main() -> None:
     # A core file would hold the tenant's data.
     for kind, limit in {resource.RLIMIT_DATA: _MAX_BYTES, resource.RLIMIT_CORE: 0}.items():
         resource.setrlimit(kind, (limit, limit))
+    sys.stdout.buffer.write(READY)
+    sys.stdout.buffer.flush()
     while True:
         job = _receive(Job)
         try:
             _send(Finished(msgspec.json.encode(_do(job))))
         except Refused as refusal:
             _send(Finished(refusal=refusal.detail))
+        except MemoryError:
+            raise
+        except Exception as error:  # noqa: BLE001 - the view logs where it was raised, but not its message
+            _send(Finished(defect=describe_failure(error)))
 
 
 def _do(job: Job) -> object:

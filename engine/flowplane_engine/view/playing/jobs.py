@@ -10,6 +10,8 @@ import msgspec
 from flowplane_engine.protocol.versions import ReadVersions
 from flowplane_engine.view.playing.schemas import FileProblem, Verdict
 
+# The process writes this once it has loaded its code.
+READY: Final = b"!"
 # Each message follows its length.
 LENGTH: Final = struct.Struct("<I")
 
@@ -48,10 +50,11 @@ class DraftContent(msgspec.Struct):
 
 
 class Finished(msgspec.Struct, tag="Finished"):
-    """A job's result as JSON, or the sentence that refuses its request."""
+    """A job's result as JSON, the sentence that refuses its request, or where in the code it has failed."""
 
     result: bytes = b""
     refusal: str = ""
+    defect: str = ""
 
 
 class Prediction(msgspec.Struct, omit_defaults=True):

@@ -18,7 +18,7 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
 from flowplane_engine.view.playing.jobs import Prediction
 from flowplane_engine.view.playing.play import Action, Answer, Play, find_element, list_caught_errors, name_element
-from flowplane_engine.view.playing.scripts import Question
+from flowplane_engine.view.playing.scripts import Question, describe_trigger
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -38,7 +38,7 @@ _OTHER_INPUT: Final = "This step would get other variables or settings, so its r
 _OTHER_TIME: Final = "This step would begin at another time, so the order of events is not known."
 _NOT_TAKEN: Final = "A recorded message, signal or change of variables would not arrive at the same step."
 _BY_CHANCE: Final = "The path may depend on a random number."
-_NO_START: Final = "The new version lacks the start event at which this instance began."
+_NO_START: Final = "The start event at which this instance began is gone, or has another trigger or form."
 _NOT_LOADED: Final = "The cluster has more models and versions than a replay can load."
 
 
@@ -55,10 +55,12 @@ class NewVersions:
 
     Attributes:
         has_all_models: false if it may lack a version that the cluster has.
+        changed_forms: the ids of the forms that the files change. People would submit other variables with them.
     """
 
-    def __init__(self, engine: Engine, *, has_all_models: bool) -> None:
+    def __init__(self, engine: Engine, changed_forms: set[str], *, has_all_models: bool) -> None:
         self.engine = engine
+        self.changed_forms = changed_forms
         self.has_all_models = has_all_models
 
     def may_read(self, name: str) -> bool:
@@ -105,7 +107,8 @@ class _Forecast:
         # The open timers that the recorded instance has had too. They fire when that one's did.
         self._same_timers: set[WaitPlace] = set()
         self._doubtful_jobs: set[WaitPlace] = set()
-        self._has_doubtful_variables = False
+        # The first step that was done with other variables than it had. Its worker may have set any variable.
+        self._doubtful_step: Element | None = None
         self._is_shifted = False
 
     def run(self) -> Prediction:
@@ -140,7 +143,8 @@ class _Forecast:
             start = process.root.start
         else:
             start = next((it for it in process.start_events if it.id == script.start.id), None)
-        if start is None:
+        has_new_form = script.start.event is None and process.start_form_id in self._versions.changed_forms
+        if start is None or has_new_form or describe_trigger(start) != describe_trigger(script.start):
             raise self._doubt(_NO_START, script.start)
         try:
             self.play.start(start, script.variables, script.business_id, script.started_at)
@@ -155,7 +159,10 @@ class _Forecast:
             scope = next((step for step in play.steps if step.place == move.scope and step.exit is None), None)
             if scope is None:
                 raise self._doubt(_NOT_TAKEN, self._find_waiting())
-            play.set_variables(scope, move.answer.variables, is_local=True)
+            try:
+                play.set_variables(scope, move.answer.variables, is_local=True)
+            except CommandRejected:
+                raise self._doubt(_NOT_TAKEN, scope.shown) from None
             self._follow()
         elif (wait := play.waits.get(move.wait)) is None:
             # Such an event may be kept, and reach another step. A job's result goes nowhere else.
@@ -210,7 +217,7 @@ class _Forecast:
                 raise self._doubt(_NO_RESULT if isinstance(wait, Job) else _OTHER_TIME, self._find_waiting())
 
     def _answer(self, place: WaitPlace, wait: Wait, answer: Answer) -> None:
-        if isinstance(wait, Job) and (place in self._doubtful_jobs or self._has_doubtful_variables):
+        if isinstance(wait, Job) and (place in self._doubtful_jobs or self._doubtful_step):
             self._check_doubtful(wait, answer)
         try:
             self.play.answer(wait, answer)
@@ -225,13 +232,16 @@ class _Forecast:
         chooses_elements = job.owner.element.ad_hoc is not None
         if (not job.listener_event and (may_throw or chooses_elements)) or any(map(self._versions.may_read, names)):
             raise self._doubt(_OTHER_INPUT, job.owner.element)
-        self._has_doubtful_variables |= bool(names)
+        self._doubtful_step = self._doubtful_step or job.owner.element
 
     def _follow(self) -> None:
         """Judge what the last input has caused."""
         play = self.play
         if CHANCE.drawn_numbers != self._drawn_numbers:
             raise self._doubt(_BY_CHANCE, None)
+        has_incident = any(isinstance(play.waits[place], Incident) for place in play.opened)
+        if self._doubtful_step and (has_incident or any(map(_is_chosen, play.steps[self._compared :]))):
+            raise self._doubt(_OTHER_INPUT, self._doubtful_step)
         for step in play.steps[self._compared :]:
             way = _name_way(step)
             self._ways[way] -= 1
@@ -250,15 +260,20 @@ class _Forecast:
     def _compare_question(self, place: WaitPlace, wait: Wait) -> None:
         recorded = self._script.questions.get(place)
         asked = Question.of(self.play, wait)
-        is_same = recorded is not None and recorded.addressee == asked.addressee
+        is_same = recorded is not None and recorded.request == asked.request
         if isinstance(wait, Timer):
             if is_same:
                 self._same_timers.add(place)
             return
-        if recorded is None or not is_same or (recorded.has_failed and recorded.failure_rules != asked.failure_rules):
-            raise self._doubt(_NO_RESULT, find_element(wait))
+        element = find_element(wait)
+        if recorded is None:
+            raise self._doubt(_NO_RESULT, element)
+        if not is_same or (element.job is not None and element.job.form_id in self._versions.changed_forms):
+            raise self._doubt(_OTHER_INPUT, element)
         # In Camunda 7, the model may have turned the worker's result into the recorded error.
-        if (recorded.details, recorded.failure_rules) != (asked.details, asked.failure_rules):
+        if (recorded.context, recorded.failure_rules) != (asked.context, asked.failure_rules):
+            if recorded.has_failed:
+                raise self._doubt(_OTHER_INPUT, element)
             self._doubtful_jobs.add(place)
         self._is_shifted |= recorded.opened_at != asked.opened_at
 
@@ -281,6 +296,13 @@ def _name_way(step: Step) -> tuple[Place, str, str]:
     has_one_source = step.flow is not None and step.element.behavior is not Behavior.JOIN
     source = step.flow.source.id if step.flow and has_one_source else ""
     return step.parent.place if step.parent else 0, step.element.id, source
+
+
+def _is_chosen(step: Step) -> bool:
+    """Return whether a variable may have decided that a step begins, or will decide how it goes on."""
+    element = step.element
+    is_behind_choice = step.flow is not None and not step.flow.source.is_unconditional
+    return is_behind_choice or element.has_conditions or bool(element.loop or element.ad_hoc)
 
 
 def _name_place(element: Element) -> tuple[str, str, str]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import attach_types
 from flowplane_engine.support.times import to_ms
@@ -44,9 +45,9 @@ SELECT e.key, parent, s.definition, e.step - d.first_step, flows, e.state = 'com
 FROM elements e CROSS JOIN steps s ON s.id = e.step CROSS JOIN definitions d ON d.key = s.definition
 WHERE {_IN_TREE} LIMIT {MAX_RECORDED_STEPS + 1}"""
 _JOBS: Final = f"""
-SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code, message, denied_reason NOT NULL,
-    EXISTS (SELECT 1 FROM attempts a WHERE a.instance = j.instance AND a.element = j.owner AND outcome = 'failed')
-FROM jobs j WHERE {_IN_TREE} ORDER BY key"""
+SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code, message, denied_reason NOT NULL
+FROM jobs WHERE {_IN_TREE} ORDER BY key"""
+_FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {_IN_TREE} AND outcome = 'failed'"
 _TASKS: Final = f"SELECT owner, ended FROM user_tasks WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"
 _INCIDENTS: Final = f"""
 SELECT owner, reason, ended_at, EXISTS (SELECT 1 FROM incident_jobs j WHERE j.key = n.key)
@@ -96,7 +97,6 @@ class RecordedJob(NamedTuple):
     error_code: str | None
     message: str | None
     is_denied: bool
-    has_failed: bool
 
 
 class RecordedIncident(NamedTuple):
@@ -115,6 +115,7 @@ class Recording:
     Attributes:
         steps: in the order of their beginnings.
         completed_tasks: when each user task without a worker was completed, by its element instance.
+        failed_steps: the element instances with a job that has failed at least once.
         version_keys: the processes and DMN files that it has used.
     """
 
@@ -125,6 +126,7 @@ class Recording:
     steps: list[RecordedStep] = field(default_factory=list)
     jobs: list[RecordedJob] = field(default_factory=list)
     completed_tasks: dict[int, int] = field(default_factory=dict)
+    failed_steps: set[int] = field(default_factory=set)
     incidents: list[RecordedIncident] = field(default_factory=list)
     writes: list[Write] = field(default_factory=list)
     version_keys: frozenset[int] = frozenset()
@@ -147,7 +149,13 @@ class Recording:
                 raise Unknown(_INCOMPLETE)
             self.writes += writes
             self._histories |= {write.number: variables for write in writes}
-        self.writes.sort()
+        failures = set(history.execute(_FAILURES, tree))
+        self.failed_steps = {owner for owner, _ in failures}
+        # A failure only delays its job, so its variables count like those that a client sets.
+        self.writes = [
+            write._replace(source=FROM_CLIENT) if (write.source, write.written_at) in failures else write
+            for write in sorted(self.writes)
+        ]
         self.jobs = [RecordedJob(*row) for row in history.execute(_JOBS, tree)]
         self.incidents = [RecordedIncident(*row) for row in history.execute(_INCIDENTS, tree)]
         for owner, ended in history.execute(_TASKS, tree):

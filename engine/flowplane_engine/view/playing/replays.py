@@ -7,9 +7,12 @@ import time
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.records.requests import AddForm
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.dmn.model import DecisionFile
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.protocol.versions import ReadVersions, WantedModel
+from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.playing.jobs import CellReplay, Prediction, Replayed
 from flowplane_engine.view.playing.play import OutOfTime, OverBudget
@@ -29,6 +32,8 @@ if TYPE_CHECKING:
 
 # Instances that have used the same versions share a scratch engine.
 _MAX_ENGINES: Final = 8
+_UUID_ROUNDS: Final = 4
+_BY_UUID: Final = "The path may depend on a random UUID."
 _STEPS_BETWEEN_CHECKS: Final = 100_000
 _PROCESS_IDS: Final = "SELECT DISTINCT process_id FROM instances WHERE key IN (SELECT value FROM json_each(?))"
 
@@ -92,24 +97,41 @@ class _Judge:
         self._history.execute("BEGIN")
         try:
             recording.read_details(self._history)
-            engine, own_writes = self._find_own_versions(recording.version_keys)
-            script = write_script(engine, recording, own_writes, self._job.deadline)
-        except Unknown as reason:
-            return Prediction("cannot_tell", message=str(reason))
+            return self._predict_for_any_uuids(recording)
+        except Unknown as unknown:
+            return Prediction("cannot_tell", message=str(unknown))
+        except (OutOfTime, MemoryError, sqlite3.Error):
+            raise
         except OverBudget as excess:
-            self._find_own_versions.cache_clear()
-            return Prediction("cannot_tell", message=f"The instance is too large to replay. {excess}")
+            reason = f"The replay of this instance has stopped. {excess}"
+        except Exception as error:  # noqa: BLE001 - one odd instance must not keep all others from their verdicts
+            reason = f"The replay of this instance has failed unexpectedly: {describe_failure(error)}"
         finally:
             self._history.rollback()
-        try:
-            return predict(self._new_versions, script, self._job.deadline)
-        except OverBudget as excess:
-            self._new_versions = self._deploy()
-            return Prediction("cannot_tell", message=f"On the new version, the replay has stopped. {excess}")
+        self._find_own_versions.cache_clear()
+        self._new_versions = self._deploy()
+        return Prediction("cannot_tell", message=reason)
+
+    def _predict_for_any_uuids(self, recording: Recording) -> Prediction:
+        """The history does not tell which UUIDs were drawn, so a verdict must hold for several."""
+        drawn_uuids = CHANCE.drawn_uuids
+        first = self._predict(recording, recording.key)
+        if CHANCE.drawn_uuids != drawn_uuids and first.verdict != "cannot_tell":
+            for number in range(1, _UUID_ROUNDS):
+                other = self._predict(recording, recording.key * _UUID_ROUNDS + number)
+                if (other.verdict, other.element_id) != (first.verdict, first.element_id):
+                    raise Unknown(_BY_UUID)
+        return first
+
+    def _predict(self, recording: Recording, seed: int) -> Prediction:
+        engine, own_writes = self._find_own_versions(recording.version_keys)
+        script = write_script(engine, recording, own_writes, seed, self._job.deadline)
+        return predict(self._new_versions, script, self._job.deadline)
 
     def _deploy(self) -> NewVersions:
-        engine, _ = self._deployment.deploy(self._job.now)
-        return NewVersions(engine, has_all_models=self._deployment.versions.is_complete)
+        engine, deployed = self._deployment.deploy(self._job.now)
+        forms = {it.model.form_id for it in deployed if it.is_new and isinstance(it.model, AddForm)}
+        return NewVersions(engine, forms, has_all_models=self._deployment.versions.is_complete)
 
     def _load_own_versions(self, keys: frozenset[int]) -> tuple[Engine, OwnWrites]:
         return make_engine(self._deployment.read_versions(ReadVersions(keys=sorted(keys)))), {}

@@ -58,7 +58,7 @@ class _WrongGuess(Exception):
         self.guess = guess
 
 
-def write_script(engine: Engine, recording: Recording, known: OwnWrites, deadline: float) -> Script:
+def write_script(engine: Engine, recording: Recording, known: OwnWrites, seed: int, deadline: float) -> Script:
     """Return the inputs that reproduce a recording. `known` learns for later instances.
 
     Raises:
@@ -72,8 +72,8 @@ def write_script(engine: Engine, recording: Recording, known: OwnWrites, deadlin
     for _ in range(_MAX_ATTEMPTS):
         attempt = _Attempt(engine, recording, elements, guesses, deadline)
         try:
-            with CHANCE.repeating(recording.key):
-                script = attempt.run(clues)
+            with CHANCE.repeating(seed):
+                script = attempt.run(clues, seed)
         except _WrongGuess as wrong:
             attempt.play.discard()
             tried[wrong.guess].add(guesses[wrong.guess])
@@ -120,7 +120,7 @@ class _Attempt:
             raise Unknown(_DIFFERS)
         cancelled_at = recording.ended_at if recording.is_cancelled else None
         business_id = recording.business_key or ""
-        self._script = Script(start, NO_VARIABLES, business_id, root.started_at, recording.key, cancelled_at)
+        self._script = Script(start, NO_VARIABLES, business_id, root.started_at, cancelled_at)
         self.play = Play(engine, deadline, self._script.places)
         # The recorded key of each step that agrees with the recording so far, and the other way round.
         self._recorded_keys: dict[int, int] = {}
@@ -137,7 +137,7 @@ class _Attempt:
                 self._writes[write.source, write.written_at].append(write)
                 self._recorded_shapes[write.source, write.written_at].append((write.scope, names))
 
-    def run(self, clues: list[Clue]) -> Script:
+    def run(self, clues: list[Clue], seed: int) -> Script:
         """Return the script. Raises `_WrongGuess`, `Unknown` or `CommandRejected`."""
         self._worked = {(it.step.key, it.written_at) for it in clues if it.kind and not it.listener_event}
         self._start()
@@ -149,6 +149,7 @@ class _Attempt:
                 pending.remove(clue)
         self._check()
         self._script.steps = self.play.steps
+        self._script.seed = seed
         return self._script
 
     def _start(self) -> None:
@@ -175,7 +176,6 @@ class _Attempt:
         elif found := next(((place, it) for place, it in play.waits.items() if self._is_meant(it, clue)), None):
             place, wait = found
             answer = self._make_answer(wait, clue)
-            self._script.questions[place].has_failed = bool(clue.job and clue.job.has_failed)
             play.answer(wait, answer)
             self._script.moves.append(Move(play.now, answer, place))
         else:
@@ -291,7 +291,9 @@ class _Attempt:
         for place in self._open.keys() - play.waits.keys():
             self._open.pop(place).closed_at = play.now
         for place in play.opened:
-            self._script.questions[place] = self._open[place] = Question.of(play, play.waits[place])
+            question = Question.of(play, wait := play.waits[place])
+            question.has_failed = self._recorded_keys.get(wait.owner.key) in self._recording.failed_steps
+            self._script.questions[place] = self._open[place] = question
 
     def _list_names(self, scope: int, names: Iterable[str]) -> frozenset[str]:
         """Leave out an output collection, for which the history has writes that the log has not."""
@@ -314,7 +316,7 @@ class _Attempt:
             is_completed = step.exit in (Exit.COMPLETED, Exit.KEPT)
             if is_completed != recorded.is_completed and not recorded.is_compensated:
                 raise Unknown(_DIFFERS)
-        # No input explains these writes, such as those of a job's failure.
+        # No input explains these writes.
         sources = {source for source, _ in self._used_guesses}
         for moment, shapes in self._recorded_shapes.items():
             if moment[0] in sources and shapes != self._played_shapes.get(moment):

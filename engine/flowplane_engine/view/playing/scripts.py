@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import lru_cache
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.tasks.user_tasks import decode_headers
+from flowplane_engine.core.variables.values import own_json
+from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX, read_start_form, read_task_form
+from flowplane_engine.languages.bpmn.job_kinds import JobKind
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER
 
 if TYPE_CHECKING:
@@ -30,14 +34,14 @@ class Question:
     """What a wait has asked of the outside. An answer holds for another wait only as far as that asks the same.
 
     Attributes:
-        addressee: who or what answers, such as a job's type, or a timer's schedule.
-        details: what the worker of a job sees.
+        request: what its element asks, such as a job's type, headers, form and inputs, or a timer's schedule.
+        context: a digest of all variables that the worker of a job sees.
         failure_rules: what decides the effect of a job's failure.
     """
 
     opened_at: int
-    addressee: tuple[object, ...]
-    details: tuple[object, ...] = ()
+    request: tuple[object, ...]
+    context: int = 0
     failure_rules: tuple[object, ...] = ()
     has_failed: bool = False
     closed_at: float = inf
@@ -47,13 +51,10 @@ class Question:
         """Return the question of a wait that has just opened."""
         match wait:
             case Job():
-                headers = decode_headers(wait.headers)
-                # Each deployment gives a form another key.
-                headers.pop(FORM_KEY_HEADER, None)
                 settings = wait.owner.element.camunda7
                 errors = [(it.condition.text, it.code) for it in settings.error_definitions] if settings else []
-                details = headers, hash(play.engine.job_variables(wait))
-                return cls(play.now, (wait.type,), details, (wait.retries, errors))
+                request = wait.type, *_describe_settings(wait), hash(own_json(wait.owner))
+                return cls(play.now, request, hash(play.engine.job_variables(wait)), (wait.retries, errors))
             case MessageSubscription():
                 return cls(play.now, (wait.name, wait.correlation_key))
             case SignalSubscription():
@@ -63,12 +64,41 @@ class Question:
         return cls(play.now, ())
 
 
+def _describe_settings(job: Job) -> tuple[object, ...]:
+    """Return a job's headers and its form, without the keys that differ from one engine to the next."""
+    if job.kind is JobKind.TASK_LISTENER:
+        return ()
+    element = job.owner.element
+    headers = decode_headers(job.headers)
+    if element.job is not None and element.job.form_id:
+        headers.pop(FORM_KEY_HEADER, None)
+        return headers, element.job.form_id
+    reference = headers.get(FORM_KEY_HEADER, "")
+    if reference.startswith(EMBEDDED_PREFIX):
+        return headers, _read_embedded_form(element, reference)
+    return (headers,)
+
+
+@lru_cache(maxsize=64)
+def _read_embedded_form(element: Element, reference: str) -> str:
+    return read_task_form(element.process.xml, element.id, reference)
+
+
+@lru_cache(maxsize=64)
+def describe_trigger(start: Element) -> tuple[object, ...]:
+    """Return what decides whether a start event starts an instance, and with which variables."""
+    process = start.process
+    if (event := start.event) is None:
+        return process.start_form_id, read_start_form(process.xml, process.id, process.is_camunda7)
+    return event.type, event.name.text, event.timer.text, event.condition and event.condition.expression.text
+
+
 @dataclass
 class Script:
     """A recorded instance, as its own versions have played it again.
 
     Attributes:
-        seed: gives both plays the same UUIDs.
+        seed: gives both plays the same random values.
         cancelled_at: when somebody has cancelled the instance, or None.
     """
 
@@ -76,8 +106,8 @@ class Script:
     variables: bytes
     business_id: str
     started_at: int
-    seed: int
     cancelled_at: int | None
+    seed: int = 0
     places: Places = field(default_factory=dict)
     moves: list[Move] = field(default_factory=list)
     questions: dict[WaitPlace, Question] = field(default_factory=dict)

@@ -21,6 +21,7 @@ from tests.languages.bpmn.build import (
     start,
     task,
     timer,
+    user_task,
     when,
 )
 from tests.languages.dmn.build import DISCOUNT, decision_task
@@ -170,7 +171,7 @@ def test_a_longer_pause_keeps_the_verdict_while_nothing_can_race():
 @pytest.mark.parametrize(
     ("changed", "reason"),
     [
-        (claim(first=service_task("score", "other-worker", outputs={"risk": "=score"})), "no result"),
+        (claim(first=service_task("score", "other-worker", outputs={"risk": "=score"})), "other variables"),
         (claim(first=service_task("score", inputs={"strict": "=true"}, outputs={"risk": "=score"})), "other variables"),
         (claim("=risk > 70 and random number() < 2"), "random"),
         (claim().replace(b'"start"', b'"begin"'), ""),
@@ -185,6 +186,65 @@ def test_what_the_history_cannot_know_gets_no_guess(changed, reason):
 
     assert [it.verdict for it in predictions] == ["cannot_tell" if reason else "other_path"] * 2
     assert reason in predictions[0].message
+
+
+def test_a_job_whose_own_inputs_differ_gets_no_verdict_even_if_nothing_reads_its_result():
+    def paying(**options):
+        return process(start(), service_task("pay", **options), end())
+
+    scenario = record(paying(inputs={"amount": "=total"}), scores=(1,))
+
+    assert verdicts(scenario, paying(inputs={"amount": "=total + 0"})) == ["same_path"]
+    assert verdicts(scenario, paying(inputs={"amount": "=totl"})) == ["cannot_tell"]
+    assert verdicts(scenario, paying(inputs={"amount": "=total"}, headers={"url": "x"})) == ["cannot_tell"]
+
+
+def test_a_worker_that_sees_another_variable_may_set_one_that_a_later_choice_reads():
+    def checking(factor, *last):
+        return process(start(), script_task("sum", f"=total * {factor}", "sum"), service_task("check"), *last)
+
+    choice = exclusive("ask", default="no"), when("=flag = true"), end("held"), ["ask", flow("no"), end()]
+
+    for last, verdict in (((end(),), "same_path"), (choice, "cannot_tell")):
+        assert verdicts(record(checking(1, *last), scores=(1,)), checking(100, *last)) == [verdict]
+
+
+def test_another_form_or_start_trigger_gets_no_verdict():
+    def asking(name="ordered", form="ask"):
+        return process(start("ordered", message(name)), user_task("ask", True, form={"formId": form}), end())
+
+    form = b'{"id": "ask", "components": []}'
+    scenario = PlayScenario()
+    scenario.do(scenario.engine.deploy, [("a.bpmn", asking()), ("b.form", form)])
+    scenario.publish("ordered")
+    scenario.wait(1)
+    scenario.do(scenario.engine.complete_user_task, scenario.all_jobs()[0].key, b'{"approved": true}')
+
+    assert verdicts(scenario, asking() + b" ", form) == ["same_path"]
+    for files in ([asking(), form + b" "], [asking(form="other")], [asking("other")]):
+        assert verdicts(scenario, *files) == ["cannot_tell"]
+
+
+def test_a_failure_with_variables_is_replayed_but_not_with_fewer_retries():
+    def paying(retries):
+        late = [boundary("late", "pay", timer("PT9S")), end("lapsed")]
+        return process(start(), service_task("pay", retries=retries), end(), late)
+
+    scenario = PlayScenario(paying(3))
+    for seconds in (1, 9):
+        scenario.start()
+        scenario.do(scenario.engine.fail_job, scenario.take("pay")[0].key, 2, 0, "Down", b'{"error": 503}')
+        scenario.wait(seconds)
+        finish(scenario, pay={"error": None, "paid": True})
+
+    assert verdicts(scenario, paying(3) + b" ") == ["same_path"] * 2
+    assert verdicts(scenario, paying(1)) == ["cannot_tell"] * 2
+
+
+def test_a_choice_by_a_uuid_gets_hardly_any_verdict():
+    scenario = record(claim(), scores=range(40))
+
+    assert verdicts(scenario, claim('=substring(uuid(), 1, 1) < "8"')).count("cannot_tell") > 30
 
 
 def test_a_new_subscription_may_have_got_a_message_that_nobody_has_recorded():

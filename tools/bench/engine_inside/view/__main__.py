@@ -15,6 +15,7 @@ from tools.bench.engine_inside.stall_cases import FAMILIES
 from tools.bench.engine_inside.view.beside_engine import measure_age, measure_cost
 from tools.bench.engine_inside.view.large import measure_questions
 from tools.bench.engine_inside.view.performance import measure_performance
+from tools.bench.engine_inside.view.playing import measure_playing
 from tools.bench.engine_inside.view.stalls import TUNING_SEEDS, evaluate
 from tools.bench.engine_inside.view.tasks import measure_tasks
 from tools.bench.support.parts import Parts
@@ -41,6 +42,7 @@ PARTS = {
     "questions": measure_questions,
     "performance": measure_performance,
     "tasks": measure_tasks,
+    "playing": measure_playing,
 }
 
 
