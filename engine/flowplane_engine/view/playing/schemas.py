@@ -169,7 +169,7 @@ class RunIncident(TypedDict):
 class RunVariable(TypedDict):
     """A variable of the instance, or of something that is active in it."""
 
-    name: Annotated[str, about("The variable's name.")]
+    name: Annotated[str, about("As expressions spell it.")]
     value: Annotated[str, about("Its JSON text.")]
     is_cut_off: Annotated[bool, about("True if `value` is only the start of that text.")]
     scope_name: Annotated[str | None, about("The element or called process that has it. Null for the instance.")]
