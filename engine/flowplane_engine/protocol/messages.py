@@ -205,6 +205,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         earlier_visits: the workers from the time before the view's start.
         document_share: how much of their quota the documents take, from 0 to 1.
         history_limit_bytes: replaces a lower `max_bytes` of the view's settings.
+        spare_memory_bytes: the memory that the node does not need now. None if it has no size.
     """
 
     now: int
@@ -239,6 +240,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     earlier_visits: list[Visit] = []
     has_changes: bool = False
     history_limit_bytes: int = 0
+    spare_memory_bytes: int | None = None
 
 
 class Tracing(msgspec.Struct, frozen=True):

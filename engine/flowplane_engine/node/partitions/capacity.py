@@ -121,6 +121,13 @@ class Capacity:
         return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE - self._code_bytes
 
     @property
+    def spare_memory_bytes(self) -> int | None:
+        """How much of the node's size a further process could take now, or None if the node has no size."""
+        if self._own_bytes == inf:
+            return None
+        return int(self._own_bytes) - self.memory_bytes
+
+    @property
     def full_bytes(self) -> int | None:
         """The memory use that counts as full. On a small node, that is below the limit."""
         if self.memory_limit_bytes:

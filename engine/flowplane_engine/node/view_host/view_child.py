@@ -335,6 +335,7 @@ class ViewChild:
         is_current = node.is_ready and not node.problem
         spare_bytes = node.capacity.disk.spare_bytes
         progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, spare_bytes + self.borrowed_bytes)
+        progress.spare_memory_bytes = node.capacity.spare_memory_bytes
         progress.shortages = resources.list_shortages()
         states = node.list_states()
         if progress.shortages:

@@ -21,8 +21,6 @@ from flowplane_engine.view.playing.replays import replay
 from flowplane_engine.view.playing.runs import run
 from flowplane_engine.view.playing.schemas import NewReplay, NewTestRun
 
-# It shares the node's memory limit. Beyond this it fails by itself, before the kernel kills the whole container.
-_MAX_BYTES: Final = 128 * 1024 * 1024
 # A person waits for the answer, so a much lower priority would use up its time on a busy node.
 _NICENESS: Final = 2
 
@@ -31,12 +29,13 @@ def main() -> None:
     """Play jobs until the view ends this process. Beyond its memory, the process dies."""
     os.nice(_NICENESS)
     # A core file would hold the tenant's data.
-    for kind, limit in {resource.RLIMIT_DATA: _MAX_BYTES, resource.RLIMIT_CORE: 0}.items():
-        resource.setrlimit(kind, (limit, limit))
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_DATA)
     sys.stdout.buffer.write(READY)
     sys.stdout.buffer.flush()
     while True:
         job = _receive(Job)
+        resource.setrlimit(resource.RLIMIT_DATA, (job.max_bytes, hard_limit))
         try:
             _send(Finished(msgspec.json.encode(_do(job))))
         except Refused as refusal:

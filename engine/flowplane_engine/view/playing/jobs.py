@@ -16,22 +16,25 @@ READY: Final = b"!"
 LENGTH: Final = struct.Struct("<I")
 
 
-class RunJob(msgspec.Struct, tag="RunJob"):
-    """A test run. `body` is a valid `NewTestRun`, and `deadline` is on the machine's monotonic clock."""
+class _Job(msgspec.Struct, tag=True):
+    """A request's valid `body`, with its budgets. The `deadline` is on the machine's monotonic clock."""
 
     body: bytes
     now: int
+    deadline: float
+    max_bytes: int
+
+
+class RunJob(_Job):
+    """A `NewTestRun`."""
+
     may_read_variables: bool
-    deadline: float
 
 
-class ReplayJob(msgspec.Struct, tag="ReplayJob"):
-    """A replay of one cell's instances. `body` is a valid `NewReplay`."""
+class ReplayJob(_Job):
+    """A `NewReplay` of one cell's instances."""
 
-    body: bytes
-    now: int
     history_file: str
-    deadline: float
 
 
 class ReadDraft(msgspec.Struct, tag="ReadDraft"):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import time
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias, cast
 
 import msgspec
 
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.view.history.tables.readers import find_file
@@ -21,6 +22,13 @@ if TYPE_CHECKING:
 
 # This much of a request's time is left for the way back, which may lead through another cell.
 _RETURN_SECONDS: Final = 2.0
+# The player's code takes about 40 MB.
+_MIN_BYTES: Final = 64 * 1024 * 1024
+_MAX_BYTES: Final = 128 * 1024 * 1024
+_NO_MEMORY: Final = (
+    "Running instances need the cluster's memory, so it has too little left to play models. "
+    "Try again when instances have ended, or give the cluster a larger size."
+)
 
 
 class _View(ReadSide, Protocol):
@@ -44,14 +52,12 @@ async def run_model(request: _Request, body: schemas.NewTestRun) -> schemas.Test
     Nothing is stored, billed or called, so each request has all inputs since the start. Without `variables:read`,
     expressions see no cluster variables.
     """
-    now = request.view.follower.progress.now
-    job = RunJob(request.body, now, request.may(Scope.READ_VARIABLES), _find_deadline(request))
+    job = RunJob(*_describe_job(request), request.may(Scope.READ_VARIABLES))
     return cast("schemas.TestRun", msgspec.json.decode(await request.view.player.play(job)))
 
 
 async def _replay_own_cell(request: _Request, body: schemas.NewReplay) -> dict[str, object]:
-    now = request.view.follower.progress.now
-    job = ReplayJob(request.body, now, find_file(request.view.database), _find_deadline(request))
+    job = ReplayJob(*_describe_job(request), find_file(request.view.database))
     return cast("dict[str, object]", msgspec.json.decode(await request.view.player.play(job)))
 
 
@@ -69,6 +75,12 @@ async def replay_instances(request: _Request, body: schemas.NewReplay) -> schema
     return summarize([msgspec.convert(await _replay_own_cell(request, body), CellReplay)], body.limit)
 
 
-def _find_deadline(request: _Request) -> float:
+def _describe_job(request: _Request) -> tuple[bytes, int, float, int]:
+    """Return what each job begins with. Raises `Refused`."""
     assert request.call is not None
-    return (request.call.deadline or time.monotonic() + 60) - _RETURN_SECONDS - GRACE_SECONDS
+    progress = request.view.follower.progress
+    # The player shares the node's container. It must fail by itself before the kernel kills all of that.
+    max_bytes = _MAX_BYTES if progress.spare_memory_bytes is None else min(progress.spare_memory_bytes, _MAX_BYTES)
+    if max_bytes < _MIN_BYTES:
+        raise Refused(_NO_MEMORY, HTTPStatus.CONFLICT, "INVALID_STATE")
+    return request.body, progress.now, request.call.deadline - _RETURN_SECONDS - GRACE_SECONDS, max_bytes

@@ -31,7 +31,7 @@ def read_versions(engine, request):
 class PlayScenario(ViewScenario):
     def run(self, *files, may_read_variables=True, seconds=600, **body):
         content = json.dumps({"files": describe_files(*files), **body}).encode()
-        job = RunJob(content, self.now, may_read_variables, time.monotonic() + seconds)
+        job = RunJob(content, self.now, time.monotonic() + seconds, 0, may_read_variables)
         request = msgspec.json.decode(content, type=schemas.NewTestRun)
         result = msgspec.to_builtins(run(request, job, partial(read_versions, self.engine), lambda _: None))
         assert result == msgspec.to_builtins(msgspec.convert(result, schemas.TestRun))
@@ -39,7 +39,7 @@ class PlayScenario(ViewScenario):
 
     def replay_cell(self, *files, seconds=600, **body):
         request = msgspec.convert({"files": describe_files(*files), **body}, schemas.NewReplay)
-        job = ReplayJob(b"", self.now, "", time.monotonic() + seconds)
+        job = ReplayJob(b"", self.now, time.monotonic() + seconds, 0, "")
         return replay(request, job, partial(read_versions, self.engine), self.database)
 
     def predict(self, *files, **body):

@@ -5,9 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psutil
 import pytest
-from tests.languages.bpmn.build import call, end, exclusive, process, service_task, start, task
+from tests.languages.bpmn.build import call, end, exclusive, process, script_task, service_task, start, task
+from tests.node.process import NodeProcess
 from tests.node.rest.client import result_of
-from tests.view.client import find_view
+from tests.view.client import ViewClient, find_view
 from tests.view.playing.scenario import describe_files
 from tests.view.playing.test_replays import claim
 
@@ -66,3 +67,26 @@ def test_the_view_answers_while_the_player_hangs_and_the_next_run_gets_a_new_one
     assert (refusal.status_code, refusal.json()["title"]) == (422, "TOO_LARGE")
     wait_until(lambda: not psutil.pid_exists(player.pid))
     assert play(client, "test-runs", claim())["state"] == "waiting"
+
+
+def test_a_model_that_takes_too_much_memory_ends_only_the_player(node, client):
+    greedy = process(start(), script_task("count", "=count(lists)", "count"))
+    lists = ",".join(["[" * 50 + "]" * 50] * 35_000)
+    variables = f'{{"lists": [{lists}]}}'
+    play(client, "test-runs", claim())
+    (player,) = find_view(node).children()
+
+    refusal = client.request("POST", "test-runs", json={"files": describe_files(greedy), "variables": variables})
+
+    assert refusal.status_code == 422, refusal.text[:500]
+    wait_until(lambda: not psutil.pid_exists(player.pid))
+    assert play(client, "test-runs", claim())["state"] == "waiting"
+
+
+def test_a_node_without_spare_memory_plays_nothing(tmp_path):
+    options = "--view", "yes", "--memory-limit", "200", "--memory-size", "220"
+    with NodeProcess(tmp_path, *options) as node, ViewClient(node.port) as client:
+        client.ask("instances")
+        refusal = client.request("POST", "test-runs", json={"files": describe_files(claim())})
+
+        assert (refusal.status_code, find_view(node).children()) == (409, [])
