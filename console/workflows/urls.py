@@ -22,7 +22,7 @@ from console.workflows import (
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists, reruns
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
 from console.workflows.manual_actions import publishing, releases, sample_shop, starts, waiting_steps
-from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
+from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, model_runs, resources, workers
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
 from console.workflows.tasks import bulk_changes, next_task, task_lists, task_notes, task_page
@@ -65,6 +65,7 @@ urlpatterns = [
     path(f"{_VIEW}/tasks/<int:key>/change", task_lists.task_change, name="view_task_change"),
     path(f"{_VIEW}/editor", drafts.editor, name="view_editor"),
     path(f"{_VIEW}/editor/check", deployments.check, name="view_editor_check"),
+    path(f"{_VIEW}/editor/run", model_runs.run_in_editor, name="view_editor_run"),
     path(f"{_VIEW}/editor/choices", drafts.editor_choices, name="view_editor_choices"),
     path(f"{_VIEW}/worker-code", workers.worker_code, name="view_job_worker_code"),
     path(f"{_VIEW}/drafts", drafts.draft_list, name="view_drafts"),

@@ -26,6 +26,7 @@ WITHOUT_EVENT = {
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
     "/clusters/<uuid:cluster_id>/view/editor/check": "shows a preview",
+    "/clusters/<uuid:cluster_id>/view/editor/run": "plays a model, and stores nothing",
     "/clusters/<uuid:cluster_id>/view/migration-report": "shows a preview",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",

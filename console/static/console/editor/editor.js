@@ -117,6 +117,7 @@
   nameField.addEventListener("input", noteChange);
   nameField.addEventListener("change", passOnName);
   byId("editor-save").addEventListener("click", saveNow);
+  byId("editor-run")?.addEventListener("click", finishTyping);
   for (const action of ["undo", "redo"]) byId(`editor-${action}`).addEventListener("click", () => library.commands()[action]());
   document.addEventListener("keydown", (event) => {
     if (!(event.ctrlKey || event.metaKey) || event.key !== "s") return;
@@ -173,11 +174,13 @@
     return body;
   };
   let checkAgain = null;
+  let playAgain = null;
   otherTabs.addEventListener("message", () => document.hidden || checkAgain?.());
   const onChange = () => {
     isEdited = true;
     noteChange();
     checkAgain?.();
+    playAgain?.();
   };
   try {
     const text = decode(original);
@@ -185,6 +188,7 @@
     library = await editorLibraries[draft.file_type](marked, onChange, draft);
     isEdited ||= marked !== text;
     checkAgain = watchProblems(library, writeCheck);
+    if (draft.file_type === "bpmn") playAgain = connectTestRun(library, writeCheck, () => Boolean(draft.id || draft.version));
     if (library.product) Object.assign(byId("editor-dialect"), { hidden: false, textContent: `${library.product} model` });
     for (const button of form.querySelectorAll("button")) button.disabled = false;
     byId("editor-warnings").hidden = !library.warnings?.length;

@@ -111,13 +111,23 @@ window.editorLibraries = (() => {
       commands: () => modeler.get("commandStack"),
       openLabel: () => labelOf(modeler),
       mark: (problems) => markElements(modeler, problems),
-      findElement(id) {
+      findElement(id, message) {
         const element = modeler.get("elementRegistry").get(id);
         return element?.parent && (() => {
-          canvas.scrollToElement(element);
-          modeler.get("selection").select(element);
           container.scrollIntoView({ block: "nearest" });
+          openErrorField(modeler, element, message);
         });
+      },
+      modeler,
+      nameElement: (id) => modeler.get("elementRegistry").get(id)?.businessObject.name || id,
+      listProcesses: () => modeler.getDefinitions().rootElements.filter((it) => it.$type === "bpmn:Process"),
+      // A diagram that was wholly in view stays so.
+      resize(changeLayout) {
+        const { x, y, width, height, inner } = canvas.viewbox();
+        const wasInView = inner.x >= x && inner.y >= y && inner.x + inner.width <= x + width && inner.y + inner.height <= y + height;
+        changeLayout();
+        canvas.resized();
+        if (wasInView) fit(canvas);
       },
       rename(before, name) {
         const [process, other] = modeler.getDefinitions().rootElements.filter((it) => it.isExecutable);

@@ -13,7 +13,7 @@ window.watchProblems = (library, writeRequest) => {
   const makeRow = ({ severity, message, element_id: id }) => {
     const row = document.createElement("li");
     const word = Object.assign(document.createElement("span"), { className: `state ${STATES[severity]}`, textContent: severity });
-    const reveal = id && library.findElement?.(id);
+    const reveal = id && library.findElement?.(id, message);
     const text = Object.assign(document.createElement(reveal ? "button" : "span"), { textContent: message });
     if (reveal) text.addEventListener("click", reveal);
     row.append(word, text);
