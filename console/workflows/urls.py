@@ -22,7 +22,15 @@ from console.workflows import (
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists, reruns
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
 from console.workflows.manual_actions import publishing, releases, sample_shop, starts, waiting_steps
-from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, model_runs, resources, workers
+from console.workflows.modelling import (
+    cluster_variables,
+    decisions,
+    deployments,
+    drafts,
+    model_runs,
+    resources,
+    workers,
+)
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
 from console.workflows.tasks import bulk_changes, next_task, task_lists, task_notes, task_page

@@ -90,6 +90,12 @@ class Customer(UserClient):
         assert response.ok, response.text
         return response.text
 
+    def upload_files(self, path: str, **files: tuple[str, str]) -> tuple[int, str]:
+        """Send a file's name and content for each field, as a page's script does. Return the status and the text."""
+        data = {"csrfmiddlewaretoken": self._csrf_token}
+        response = self._session.post(f"{self.public_url}{path}", data, files=files, timeout=60, allow_redirects=False)
+        return response.status_code, response.text
+
     def upload(self, path: str, file: tuple[str, bytes], field: str = "file", **fields: str) -> int:
         """Submit a form with one file, and return the status."""
         url, data = f"{self.public_url}{path}", {**fields, "csrfmiddlewaretoken": self._csrf_token}

@@ -13,6 +13,7 @@ from tests.e2e.choice_steps import type_choices
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
+from tests.e2e.editor_runs import RunSteps
 from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import (
     FormUser,
@@ -176,6 +177,22 @@ def test_the_editor_keeps_the_dialect_and_the_settings_of_other_products(ada, cl
         steps.keep_dialect(product)
     steps.keep_dialect_without_settings()
     steps.refuse_to_lose_a_setting()
+
+
+def test_a_model_runs_in_the_editor_and_plays_again_after_an_edit(ada, cluster_id, checker):
+    steps = RunSteps(ada, cluster_id, checker)
+    steps.run_to_the_end()
+    steps.step_back_and_correct()
+    steps.insert_a_step()
+    steps.remove_a_step()
+
+
+def test_a_test_run_takes_answers_for_called_processes_and_incidents(ada, cluster_id, checker):
+    RunSteps(ada, cluster_id, checker).answer_every_kind()
+
+
+def test_an_error_in_the_editor_opens_its_field(ada, cluster_id, checker):
+    RunSteps(ada, cluster_id, checker).open_fields()
 
 
 def test_an_action_leaves_the_reader_in_their_saved_view(ada, cluster_id, checker):

@@ -43,6 +43,7 @@ from tests.e2e.clusters import mark_time, running_cluster, with_size
 from tests.e2e.credential_steps import ask_engine
 from tests.e2e.decision_requests import try_decision
 from tests.e2e.departure_requests import rename_and_leave
+from tests.e2e.editor_requests import run_in_editor
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.form_requests import fill_in_marked_forms
 from tests.e2e.stack import Stack
@@ -231,6 +232,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
         rename_and_leave(stack, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)
+        run_in_editor(customer, cluster_id, canaries["request text"])
         report_on_marked_models(customer, cluster_id, canaries["reported model"])
         run_marked_model(customer, cluster_id, variables, canaries["Camunda 7 data"])
         import_marked_instance(customer, cluster_id, canaries["Camunda 7 data"])

@@ -6,6 +6,7 @@ They are workflow state, so nothing of them is kept here. They arrive as an uplo
 from __future__ import annotations
 
 import json
+from base64 import b64encode
 from math import ceil
 
 from django.core.exceptions import ValidationError
@@ -15,7 +16,6 @@ from django.views.decorators.http import require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.workflows.durations import DurationField, write_duration
-from console.workflows.modelling.deployments import read_uploads
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.typed_variables import read_variables
 from provisioning.workflows.contract import members_of
@@ -59,10 +59,10 @@ def run_in_editor(page: ViewPage) -> HttpResponse:
 
 
 def _read_file(request: HttpRequest) -> Json:
-    uploads = request.FILES.getlist("files")
-    if len(uploads) != 1 or (uploads[0].size or 0) > _MAX_FILE_BYTES:
-        raise InvalidRequest(f"A test run needs one file of at most {_MAX_FILE_BYTES >> 20} MB.")
-    return read_uploads(request, "files")[0]
+    upload = request.FILES.get("files")
+    if upload is None or len(content := upload.read()) > _MAX_FILE_BYTES:
+        raise InvalidRequest(f"A test run needs a file of at most {_MAX_FILE_BYTES >> 20} MB.")
+    return {"name": upload.name, "content_base64": b64encode(content).decode()}
 
 
 def _read_run(request: HttpRequest) -> Json:
@@ -77,7 +77,7 @@ def _read_run(request: HttpRequest) -> Json:
         raise InvalidRequest(_UNREADABLE) from None
     if not isinstance(run, dict) or not isinstance(run.get("inputs"), list):
         raise InvalidRequest(_UNREADABLE)
-    if not all(isinstance(it, dict) for it in (run.get("start") or {}, *run["inputs"])):
+    if not isinstance(run.get("start"), dict | None) or not all(isinstance(it, dict) for it in run["inputs"]):
         raise InvalidRequest(_UNREADABLE)
     if len(run["inputs"]) > _MAX_INPUTS:
         raise InvalidRequest(f"A test run can have at most {_MAX_INPUTS} inputs. Step back, or clear the inputs.")

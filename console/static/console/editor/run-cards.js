@@ -3,8 +3,29 @@
 window.makeRunCards = (library, onAnswer) => {
   const list = document.getElementById("run-cards");
   const served = new WeakMap();
-  const formDrafts = new WeakMap();
+  const formEntries = new WeakMap();
+  // What was typed into the cards that have gone. A card is gone while an edit leaves the model with an error, too.
+  const typed = new Map();
   const listFields = (card) => [...card.querySelectorAll("[name]")];
+
+  // Texts stay as they were typed, so that no number loses a digit.
+  const readFields = (card) => {
+    const values = {};
+    for (const field of listFields(card)) {
+      if (field.type !== "checkbox") values[field.name] = field.value;
+      else if (field.checked) (values[field.name] ??= []).push(field.value);
+    }
+    return values;
+  };
+
+  const writeFields = (card, values) => {
+    formEntries.set(card, values.form_data);
+    for (const field of listFields(card)) {
+      if (field.type === "checkbox") field.checked = values[field.name]?.includes(field.value) ?? false;
+      else field.value = values[field.name] ?? "";
+      if (field.value) field.closest("details")?.toggleAttribute("open", true);
+    }
+  };
 
   const say = (card, text) => {
     card.querySelector("[role=alert]")?.remove();
@@ -14,16 +35,11 @@ window.makeRunCards = (library, onAnswer) => {
     note.scrollIntoView({ block: "nearest" });
   };
 
-  // Texts stay as they were typed, so that no number loses a digit.
   const readInput = (card, button, formData) => {
     const { processId = "", elementId = "", number = 1, label, event } = card.dataset;
     const isCalled = processId !== library.findProcessId();
     const input = { process_id: isCalled ? processId : "", element_id: elementId, number: Number(number), label, event };
-    for (const field of listFields(card)) {
-      if (field.type !== "checkbox") input[field.name] = field.value;
-      else if (field.checked) (input[field.name] ??= []).push(field.value);
-    }
-    return { ...input, ...button.dataset, ...(formData && { form_data: formData, variables: "" }) };
+    return { ...input, ...readFields(card), ...button.dataset, ...(formData && { form_data: formData, variables: "" }) };
   };
 
   const answer = async (card, button, formData) => {
@@ -44,8 +60,9 @@ window.makeRunCards = (library, onAnswer) => {
     if (!frame) return ({ submitter }) => answer(card, submitter);
     const { schema, variables, src } = frame.dataset;
     let isShown = false;
-    const submit = hostForm(frame, () => ({ schema, variables, draft: formDrafts.get(card) }), {
+    const submit = hostForm(frame, () => ({ schema, variables, draft: formEntries.get(card) }), {
       shown() { isShown = true; },
+      changed({ draft }) { formEntries.set(card, JSON.stringify(draft)); },
       failed: ({ reason }) => say(card, `This form has an error: ${reason}`),
       invalid: () => say(card, "Correct the marked fields."),
       submitted: ({ json }) => answer(card, form.querySelector("button"), json),
@@ -80,12 +97,16 @@ window.makeRunCards = (library, onAnswer) => {
         const index = unused.findIndex((it) => served.get(it) === card.outerHTML);
         return index < 0 ? card : unused.splice(index, 1)[0];
       });
-      for (const card of unused) card.remove();
+      for (const card of unused) {
+        typed.set(served.get(card), { ...readFields(card), form_data: formEntries.get(card) });
+        card.remove();
+      }
       for (const [index, card] of cards.entries()) {
         if (served.has(card)) continue;
         served.set(card, card.outerHTML);
         if (index) cards[index - 1].after(card);
         else list.prepend(card);
+        writeFields(card, typed.get(served.get(card)) ?? {});
         connect(card);
       }
     },
@@ -94,15 +115,14 @@ window.makeRunCards = (library, onAnswer) => {
     refill(input) {
       const isMeant = ({ dataset }) => (input.element_id ? dataset.elementId === input.element_id : dataset.label === input.label);
       const card = [...list.children].find((it) => isMeant(it) && Number(it.dataset.number ?? 1) === input.number);
-      if (!card) return;
-      formDrafts.set(card, input.form_data);
-      for (const field of listFields(card)) {
-        if (field.type === "checkbox") field.checked = input[field.name]?.includes(field.value) ?? false;
-        else field.value = input[field.name] ?? "";
-        if (field.value) field.closest("details")?.toggleAttribute("open", true);
-      }
+      if (card) writeFields(card, input);
     },
 
-    focus: () => (list.querySelector("[data-label] h2, .stops:is(h2)") ?? list.parentElement).focus(),
+    clear() {
+      list.replaceChildren();
+      typed.clear();
+    },
+
+    focus: () => (list.querySelector("[data-label] h2, h2.stops") ?? list.parentElement).focus(),
   };
 };

@@ -149,6 +149,11 @@ window.connectTestRun = (library, writeRequest, isStored) => {
     return index < 0 ? takeBackStart() : run.inputs.splice(index, 1)[0];
   };
 
+  const clear = () => {
+    run = { process_id: run.process_id, start: null, inputs: [] };
+    cards.clear();
+  };
+
   const open = () => {
     isOpen = true;
     if (!byId("run-status").textContent) byId("run-status").textContent = "Running…";
@@ -163,7 +168,7 @@ window.connectTestRun = (library, writeRequest, isStored) => {
   byId("side-run-tab").addEventListener("click", () => isOpen || open());
   byId("run-step-back").addEventListener("click", () => change(stepBack));
   byId("run-change-start").addEventListener("click", () => change(takeBackStart));
-  byId("run-clear").addEventListener("click", () => change(() => { run = { process_id: run.process_id, start: null, inputs: [] }; }));
+  byId("run-clear").addEventListener("click", () => change(clear));
   processChoice.addEventListener("change", () => {
     run.process_id = processChoice.value;
     enqueue(replay);
