@@ -64,7 +64,7 @@ class RunSteps(EditorSteps):
         page = self.page
         self.store("run-review", "form", models.REVIEW_FORM)
         self.open_model("run-order", models.ORDER)
-        page.locator("#editor-run").press("Enter")
+        self.open_run()
         self.answer("Order placed", "Start instance", "order = 1,5")
         expect(self.find_card("Order placed").get_by_role("alert")).to_contain_text("like 1234.5")
         assert "400" in self.user.errors.pop()
@@ -151,7 +151,7 @@ class RunSteps(EditorSteps):
         self.store("run-start", "form", models.write_form("run_start", "Customer", "customer"))
         self.store("run-called", "bpmn", _CALLED)
         self.open_model("run-caller", _CALLER)
-        page.locator("#editor-run").click()
+        self.open_run()
         self.find_card("Asked").frame_locator("iframe").get_by_label("Customer").fill("Grace")
         self.checker.check()
         self.answer("Asked", "Start instance")
@@ -207,6 +207,12 @@ class RunSteps(EditorSteps):
         self.store(draft_id, "bpmn", text)
         self.open(f"draft={draft_id}")
 
+    def open_run(self):
+        self.page.locator("#editor-run").press("Enter")
+        expect(self.status).to_have_text("The test run has not started.")
+        # The browser logs each attempt that comes while the cluster starts its process for test runs.
+        self.user.errors[:] = [it for it in self.user.errors if "status of 503" not in it]
+
     def find_card(self, title):
         return self.page.locator(".run-card").filter(has=self.page.get_by_role("heading", name=title, exact=True))
 
@@ -227,7 +233,7 @@ class RunSteps(EditorSteps):
     def expect_tokens(self, *, active, passed):
         for marker, ids in (("active", active), ("passed", passed)):
             for element_id in ids:
-                expect(self.page.locator(f".run-{marker}[data-element-id={element_id}]")).to_have_count(1)
+                expect(self.page.locator(f".djs-element.run-{marker}[data-element-id={element_id}]")).to_have_count(1)
         expect(self.page.locator(".editor-mark.is-token")).to_have_count(len(active))
 
     def expect_field(self, element_id, field):

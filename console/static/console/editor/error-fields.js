@@ -44,6 +44,8 @@ window.openErrorField = (() => {
   const listQuoted = (message) => (message.match(QUOTED) ?? []).map(simplify).filter(Boolean);
   const findControl = (entry) => entry.querySelector(".cm-content, textarea, select, input");
   const readValue = (entry) => simplify(findControl(entry).value ?? findControl(entry).textContent);
+  // A message quotes a name only to say where the error is.
+  const isSetting = (entry) => !/^id$|(^|-)(name|target)$/.test(entry.dataset.entryId);
   const afterPaint = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
 
   const hasText = (element, text) => {
@@ -68,22 +70,24 @@ window.openErrorField = (() => {
 
   const findEntry = (message, expression) => {
     const entries = [...document.querySelectorAll("#editor-properties .bio-properties-panel-entry[data-entry-id]")].filter(findControl);
-    const settings = entries.filter((it) => !/^(name|id)$|(^|-)target$/.test(it.dataset.entryId));
+    const settings = entries.filter(isSetting);
     const quoting = expression && settings.find((it) => readValue(it) === expression);
     if (quoting) return quoting;
     const words = message.replace(QUOTED, "\0").replace(SUBJECT, "");
     const quoted = listQuoted(message);
+    const isQuoted = (entry) => quoted.includes(readValue(entry));
     for (const [phrase, ...patterns] of FIELDS) {
       if (!phrase.test(words)) continue;
       for (const pattern of patterns) {
         const fields = entries.filter((it) => pattern.test(it.dataset.entryId));
         // Of several mappings, the message names one.
-        const item = fields.find((it) => quoted.includes(readValue(it)))?.closest(".bio-properties-panel-list-item");
+        const item = fields.find(isQuoted)?.closest(".bio-properties-panel-list-item");
         const meant = item ? fields.filter((it) => item.contains(it)) : fields;
-        if (meant.length) return meant.find((it) => !readValue(it)) ?? meant.find((it) => settings.includes(it)) ?? meant[0];
+        const wrong = meant.find((it) => isSetting(it) && isQuoted(it)) ?? meant.find((it) => !readValue(it));
+        if (meant.length) return wrong ?? meant.find(isSetting) ?? meant[0];
       }
     }
-    return settings.find((it) => quoted.includes(readValue(it)));
+    return settings.find(isQuoted);
   };
 
   return async (modeler, element, message) => {

@@ -13,7 +13,9 @@ window.makeTokenPainter = (modeler, isInFile) => {
   // Colour alone would not tell everybody.
   const addBadge = (element, className, textContent) => {
     const html = Object.assign(document.createElement("span"), { className: `editor-mark ${className}`, textContent });
-    overlays.add(element, "token", { position: { bottom: 8, left: -8 }, scale: { min: 0.8 }, html });
+    // The name of an event or a gateway is below it.
+    const position = element.labels.length ? { top: -16, right: 8 } : { bottom: 8, left: -8 };
+    overlays.add(element, "token", { position, scale: { min: 0.8 }, html });
   };
 
   const clear = () => {

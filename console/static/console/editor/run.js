@@ -3,6 +3,7 @@
 window.connectTestRun = (library, writeRequest, isStored) => {
   const PAUSE_MS = 1000;
   const TIMEOUT_MS = 60_000;
+  const MAX_ATTEMPTS = 4;
   const byId = (id) => document.getElementById(id);
   const [panel, trail, processChoice] = ["side-run", "run-trail", "run-process"].map(byId);
 
@@ -31,10 +32,19 @@ window.connectTestRun = (library, writeRequest, isStored) => {
 
   class Refusal extends Error {}
   const explain = (error) => (error instanceof Refusal ? error.message : "Flowplane is not responding. Your inputs are kept. Try again.");
+
+  // A cluster plays one run at a time, and is unavailable while it starts the process for that.
+  const post = async (body) => {
+    for (let attempt = 1; ; attempt += 1) {
+      const response = await fetch(panel.dataset.run, { method: "POST", body, redirect: "manual", signal: AbortSignal.timeout(TIMEOUT_MS) });
+      if (response.status !== 503 || attempt === MAX_ATTEMPTS) return response;
+      await new Promise((resolve) => setTimeout(resolve, attempt * PAUSE_MS));
+    }
+  };
   const play = async (wanted) => {
     const body = await writeRequest();
     body.set("run", new Blob([JSON.stringify({ ...wanted, process_id: findProcessId() })]), "run");
-    const response = await fetch(panel.dataset.run, { method: "POST", body, redirect: "manual", signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const response = await post(body);
     if (response.type === "opaqueredirect") throw new Refusal("Your session has ended. Sign in in a new tab, and then try again.");
     const result = await response.json().catch(() => ({}));
     if (!result.state) throw new Refusal(result.detail ?? `Flowplane responded with the status ${response.status}. Your inputs are kept.`);
