@@ -61,7 +61,7 @@ class Client:
         """
         route = find_operation(operation)
         path, query = route.locate(parameters)
-        is_change = route.method != "GET" and query.get("dry_run") != "true"
+        is_change = route.is_change(query)
         headers = {"If-Match": if_match, "Content-Type": None if body is None else "application/json"}
         if has_key := is_change and route.key != "-":
             headers[route.key] = idempotency_key or str(uuid4())

@@ -97,6 +97,13 @@ class WaitEnded(FlowplaneError):
     code = "wait_ended"
 
 
+class NewIncidents(FlowplaneError):
+    """With `--fail-on-new-incidents`: the replay predicts an incident that an instance did not have."""
+
+    exit_code = 11
+    code = "new_incidents"
+
+
 BY_STATUS: dict[int, type[FlowplaneError]] = {
     **dict.fromkeys((400, 405, 413, 415, 422), InvalidRequest),
     401: NotAuthenticated,

@@ -14,12 +14,17 @@ from flowplane_client.errors import InvalidRequest
 
 @dataclass(frozen=True)
 class Operation:
-    """One route. `key` is the header that makes it safe to repeat, or `-`."""
+    """One route. `key` is the header that makes it safe to repeat, or `-`. `effect` is `none` if a POST only reads."""
 
     id: str
     method: str
     path: str
     key: str
+    effect: str = ""
+
+    def is_change(self, query: dict[str, Any]) -> bool:
+        """Return whether a request with the query from `locate` changes something."""
+        return self.method != "GET" and self.effect != "none" and query.get("dry_run") != "true"
 
     def locate(self, parameters: dict[str, Any]) -> tuple[str, dict[str, Any]]:
         """Return the path with its parameters filled in, and the other parameters as its query."""

@@ -53,6 +53,7 @@ TOPICS = {
         "view_step_action",
         "view_sample",
     ),
+    "docs/run/trying-models.md": ("view_replay",),
     "docs/run/performance.md": ("view_performance",),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/sign-in.md": ("company_",),

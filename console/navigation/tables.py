@@ -128,7 +128,7 @@ _CLUSTER_ACTIVITY = (
         "Deployments",
         "view_deployments",
         _READ,
-        also=("view_deploy", "view_resource"),
+        also=("view_deploy", "view_replay", "view_resource"),
         section="Changes",
         keywords="models upload versions migration report",
     ),

@@ -100,6 +100,7 @@ urlpatterns = [
     path(f"{_VIEW}/exports/<slug:export_id>/rotate", exports.export_rotate, name="view_export_rotate"),
     path(f"{_VIEW}/exports/<slug:export_id>/delete", exports.export_delete, name="view_export_delete"),
     path(f"{_VIEW}/deploy", deployments.deploy, name="view_deploy"),
+    path(f"{_VIEW}/replay", deployments.replay, name="view_replay"),
     path(f"{_VIEW}/migration-report", deployments.migration_report, name="view_deploy_report"),
     path(f"{_VIEW}/unsupported-calls", deployments.unsupported_calls, name="view_deploy_calls"),
     path(f"{_VIEW}/deployments", resources.deployment_list, name="view_deployments"),

@@ -118,6 +118,11 @@ def list_permissions(route: ViewRoute) -> list[Permission]:
     return [*map(Permission, route.scopes), *filter(None, [] if route.method == "GET" else [RULES[route.id].needs])]
 
 
+def changes_nothing(route: ViewRoute) -> bool:
+    """Return whether a route is no GET only because it has a body."""
+    return route.method != "GET" and not RULES[route.id].action
+
+
 def check_auditable(actor: Actor, cluster: ClusterDetail, action: str) -> None:
     """Raise now if the database cannot take the audit event, because no rollback undoes a request to a cluster."""
     with transaction.atomic():
@@ -160,9 +165,9 @@ def _run(
     call = partial(send, actor, cluster, route, target, encode(body), idempotency_key=header, traceparent=traceparent)
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return warn_of_unknown_groups(actor, body, call()) if route.id == "deploy_models" else call()
-    rule = RULES[route.id]
-    if not rule.action:
+    if changes_nothing(route):
         return call()
+    rule = RULES[route.id]
     known = rule.of_request(body | {"id": name})
 
     def record(changes: audit.Changes) -> None:

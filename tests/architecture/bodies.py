@@ -12,6 +12,7 @@ from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.imports import list_steps
 from tests.provisioning.api.conftest import cluster_body
+from tests.replay_models import write_first_version
 from tests.sign_in.saml_provider import SETTINGS
 from tests.views import DRAFT_BODY, ORDER_MODEL_BODY
 
@@ -59,6 +60,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/deployments"): {
         "files": [{"name": "a.form", "content_base64": "eyJpZCI6ImEifQ=="}]
     },
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/replays"): {"files": write_first_version("claims")},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/test-runs"): {"files": write_first_version("claims")},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/deletion"): {"ids": ["unknown"]},
     ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/connectors"): {"is_enabled": True},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/secrets/<str:secret_name>"): {"value": "hidden"},

@@ -267,3 +267,27 @@ def test_the_list_of_clusters_says_which_are_asleep(flowctl, server):
     lines = flowctl("clusters list").stdout.splitlines()
 
     assert [line.split()[-1] for line in lines] == ["ASLEEP", "yes", "no"]
+
+
+@pytest.mark.parametrize("option", ["--replay", "--fail-on-new-incidents"])
+def test_a_replay_never_deploys(flowctl, server, option):
+    result = flowctl(f"deploy {ID} {__file__} {option}")
+    assert (result.exit_code, "need --dry-run" in result.stderr, server.seen) == (2, True, [])
+
+
+@pytest.mark.parametrize(("count", "exit_code", "message"), [(0, 7, "Out of time."), (40, 0, "beyond these 40 ")])
+def test_a_replay_that_runs_out_of_time_says_so(flowctl, server, count, exit_code, message):
+    counts = {"instance_count": count, "same_path_count": count}
+    counts |= {"other_path_count": 0, "new_incident_count": 0, "cannot_tell_count": 0}
+    replay = {"summary": "Out of time.", "is_cut_short": True, "errors": [], "findings": [], **counts}
+    preview = {"is_valid": True, "preview_id": "1", "files": []}
+    # A replay changes nothing, so it is sent again after a lost answer.
+    server.answers += [(200, preview), "lost", (200, replay | {"view": {"state": "current"}})]
+    result = flowctl(f"deploy {ID} {__file__} --dry-run --fail-on-new-incidents")
+    assert (result.exit_code, message in result.stderr) == (exit_code, True)
+
+
+@pytest.mark.parametrize("operation", ["replay_instances", "run_model"])
+def test_an_operation_that_changes_nothing_needs_no_confirmation(flowctl, server, operation):
+    server.answers.append((200, {}))
+    assert flowctl(f"api {operation} cluster_id={ID} --body {{}}").exit_code == 0

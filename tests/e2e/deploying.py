@@ -4,6 +4,8 @@ import json
 
 from playwright.sync_api import expect
 
+from embedded.http_client import wait_for
+from tests.replay_models import AMOUNTS, BROKEN_CONDITION, write_claims, write_first_version
 from tests.views import MODEL
 from tools.bench.first_work import DROP_FILES
 
@@ -38,6 +40,29 @@ def drop_preview_and_download(ada, cluster_id, checker):
     checker.check()
     page.get_by_role("link", name="parcel", exact=True).click()
     page.frame_locator("iframe").get_by_label("Postcode").wait_for()
+
+
+def replay_and_deploy(ada, customer, cluster_id, checker):
+    page, view = ada.page, f"/clusters/{cluster_id}/view"
+    customer.api("POST", f"{view}/deployments", {"files": write_first_version("claims")})
+    for amount in AMOUNTS:
+        start = {"process_id": "claims", "business_key": f"C-{amount}", "variables": {"amount": amount}}
+        customer.api("POST", f"{view}/instances", start)
+
+    def have_ended():
+        return len(customer.api("GET", f"{view}/instances?process=claims&state=completed")["items"]) == len(AMOUNTS)
+
+    wait_for(lambda: have_ended() or None, seconds=60, what="The claims")
+    ada.open(f"{view}/deploy")
+    _choose(page, write_claims("claims", BROKEN_CONDITION, has_worker=True).encode())
+    with page.expect_navigation():
+        page.get_by_role("button", name="Replay instances").click()
+    expect(page.locator(".outcome")).to_contain_text("3 of 10 would take another path")
+    checker.check()
+    page.locator("[data-element=review].is-unknown").click()
+    expect(page.locator(":target")).to_contain_text("C-1000")
+    page.get_by_role("button", name="Deploy 1 file").click()
+    page.get_by_role("heading", name="Deployed").wait_for()
 
 
 def _choose(page, content):

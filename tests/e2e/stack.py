@@ -101,6 +101,10 @@ class Customer(UserClient):
         url, data = f"{self.public_url}{path}", {**fields, "csrfmiddlewaretoken": self._csrf_token}
         return self._session.post(url, data, files={field: file}, timeout=60, allow_redirects=False).status_code
 
+    def read_answer(self, path: str, **fields: str) -> str:
+        """Submit a form whose answer is a page, and return that page's text."""
+        return self._post(path, fields).text
+
     def create_cluster(self, **overrides: str | int) -> dict[str, Any]:
         """Request a small cluster. The response contains the cluster and its operation."""
         body = {

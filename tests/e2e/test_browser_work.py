@@ -12,7 +12,7 @@ from tests.e2e.camunda7_steps import report_in_browser
 from tests.e2e.choice_steps import type_choices
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
-from tests.e2e.deploying import drop_preview_and_download
+from tests.e2e.deploying import drop_preview_and_download, replay_and_deploy
 from tests.e2e.editor_runs import RunSteps
 from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import (
@@ -87,6 +87,10 @@ def test_a_folder_gets_its_migration_report(ada, cluster_id, checker, tmp_path):
 
 def test_dropped_files_are_previewed_and_deployed_unchanged(ada, cluster_id, checker):
     drop_preview_and_download(ada, cluster_id, checker)
+
+
+def test_a_preview_replays_instances_and_still_deploys(stack, ada, cluster_id, checker):
+    replay_and_deploy(ada, stack.customer_with(ada.page.context.cookies()), cluster_id, checker)
 
 
 def test_steps_are_mapped_on_two_diagrams_and_a_job_is_renewed(ada, cluster_id, checker):

@@ -11,7 +11,7 @@ from embedded.http_client import wait_for
 from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
 from tests.e2e.connector_call import call_with_secret
-from tests.e2e.model_requests import deploy_and_delete
+from tests.e2e.model_requests import deploy_and_delete, play_models
 from tests.e2e.run_requests import run_by_hand
 from tests.e2e.stack import POLL_SECONDS
 from tools.scratch import free_port
@@ -264,6 +264,7 @@ class ViewRequests:
         self._use_drafts(text)
         self._use_controls(text)
         deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text, self._view.split("/")[2])
+        play_models(self, self._customer, self._view, text)
         self._use_connectors(shop, text)
         self._erase(text)
         self.expect(200, "POST", "rebuild")

@@ -24,7 +24,8 @@ def describe_operations() -> str:
         for method, operation in operations.items():
             names = [each["name"] for each in operation.get("parameters", ())]
             key = "Idempotency-Key" if "Idempotency-Key" in names else "-"
-            lines.append(f"{operation['operationId']} {method.upper()} {path} {key}\n")
+            effect = " none" if operation.get("x-changes-nothing") else ""
+            lines.append(f"{operation['operationId']} {method.upper()} {path} {key}{effect}\n")
     return "".join(["# Generated from the schema by `make docs`. Do not edit.\n", *sorted(lines)])
 
 

@@ -47,7 +47,7 @@ def api(
     route, client, arguments = find_operation(operation), common.get_client(), _read_parameters(pairs)
     path, query = route.locate(arguments)
     arguments |= {**headers, "body": None if body is None else common.read_json_text(body, "--body").encode()}
-    if route.method != "GET" and query.get("dry_run") != "true":
+    if route.is_change(query):
         common.confirm(f"Send {route.method} {path}?")
     if all_pages:
         result: Any = list(client.iterate(route.id, **arguments))

@@ -9,8 +9,8 @@ from typing import Any
 
 import click
 
-from flowplane_client.changes import list_findings, preview_deployment
-from flowplane_client.cli import common, output
+from flowplane_client.changes import encode_files, list_findings, preview_deployment
+from flowplane_client.cli import common, output, replays
 from flowplane_client.cli.common import cluster_argument, get_client
 from flowplane_client.errors import InvalidRequest
 from flowplane_client.migration_report import MODEL_SUFFIXES, make_report
@@ -58,10 +58,26 @@ def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
 @_paths_argument
 @_dialect_option
 @common.dry_run_option
-def deploy(cluster: str, paths: tuple[Path, ...], dialect: str) -> None:
+@click.option("--replay", is_flag=True, help="With --dry-run: predict what recently ended instances would have done.")
+@click.option(
+    "--fail-on-new-incidents", is_flag=True, help="With --dry-run: replay, and fail if one would get a new incident."
+)
+def deploy(cluster: str, paths: tuple[Path, ...], dialect: str, replay: bool, fail_on_new_incidents: bool) -> None:
     """Deploy BPMN, DMN and form files or their folders, all or none."""
+    wants_replay = replay or fail_on_new_incidents
+    if wants_replay and not common.get_option("dry_run"):
+        raise InvalidRequest("--replay and --fail-on-new-incidents need --dry-run. Nothing was deployed.")
     client = get_client()
-    change = preview_deployment(client, client.find_cluster_id(cluster), _read_models(paths), dialect)
+    cluster_id = client.find_cluster_id(cluster)
+    files = _read_models(paths)
+    change = preview_deployment(client, cluster_id, files, dialect)
+    if wants_replay:
+        body = {"files": encode_files(files), "dialect": dialect}
+        result = client.replay_instances(cluster_id=cluster_id, body=body)
+        lines = [*_format_deployment(change.preview), *replays.format_replay(result)]
+        output.print_result(change.preview | {"replay": result}, lines)
+        replays.check_replay(result, fails_on_new_incidents=fail_on_new_incidents)
+        return
     common.show_preview(change, _format_deployment(change.preview))
     output.print_list(read_content(change.send())["items"], "id kind version new=is_new key=resource_key")
 

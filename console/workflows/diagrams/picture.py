@@ -22,14 +22,15 @@ _MARGIN = 10
 _TOP_MARGIN = _PILE_ROWS * _DOT_PITCH
 _SCALE = 1.2
 # A mark has a sign, so that it does not depend on its colour. Of several on one shape, the first one shows.
-_SIGNS = {"error": "×", "warning": "!", "changed": "~", "added": "+", "selected": ""}
+_SIGNS = {"error": "×", "rerouted": "»", "unknown": "?", "warning": "!", "changed": "~", "added": "+", "selected": ""}
 
 
 class ElementMark(NamedTuple):
-    """Points an element out as error, warning, changed, added or selected. `note` joins its tooltip."""
+    """Points an element out as one of the kinds in `_SIGNS`. `note` joins its tooltip, and `badge` labels its shape."""
 
     kind: str
     note: str = ""
+    badge: str = ""
 
 
 class StepTime(NamedTuple):
@@ -53,8 +54,8 @@ class PicturePart:
     count: TextLine | None = None
     incidents: TextLine | None = None
     sign: TextLine | None = None
-    time: TextLine | None = None
-    time_width: int = 0
+    badge: TextLine | None = None
+    badge_width: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +103,10 @@ def draw_picture(
             part.style = "later"
         box = shape["box"]
         if times and shape["id"] in times:
-            _add_time(part, shape, times[shape["id"]], boundary_events, labels)
+            part.style = f"{part.style} shade-{times[shape['id']].shade}".strip()
+            _add_badge(part, shape, times[shape["id"]].text, boundary_events, labels)
+        elif shape["id"] in marks:
+            _add_badge(part, shape, marks[shape["id"]].badge, boundary_events, labels)
         _add_marks(part, [shape["id"], *shape["hidden_ids"]], (box["x"] + box["width"], box["y"]), marks, links)
         (areas if is_area(shape) else steps).append(part)
     for edge in sorted(diagram["edges"], key=lambda edge: edge["id"] in taken):
@@ -127,29 +131,28 @@ def _add_marks(
         part.sign = TextLine(*at, sign) if sign else None
 
 
-def _add_time(
-    part: PicturePart, shape: Json, time: StepTime, boundary_events: list[Rectangle], labels: LabelLayout
+def _add_badge(
+    part: PicturePart, shape: Json, text: str, boundary_events: list[Rectangle], labels: LabelLayout
 ) -> None:
-    part.style = f"{part.style} shade-{time.shade}".strip()
-    if not time.text:
+    if not text:
         return
     box = shape["box"]
-    part.time_width = 6 * len(time.text) + 10
-    x = box["x"] + (box["width"] - part.time_width) // 2
+    part.badge_width = 6 * len(text) + 10
+    x = box["x"] + (box["width"] - part.badge_width) // 2
     y = box["y"] + box["height"]
     if shape["kind"].endswith(("Event", "Gateway")):
         # Its symbol fills it. Above it may be its tokens or its activity, and below it is usually its name.
         above = [] if part.count or shape["kind"] == "boundaryEvent" else [box["y"] - 10]
         below_name = round(max([y, *(it.bounds.bottom for it in part.lines)])) + 9
         free = (
-            it for it in (*above, y + 9) if not labels.covers_name(Rectangle(x, it - 7, x + part.time_width, it + 8))
+            it for it in (*above, y + 9) if not labels.covers_name(Rectangle(x, it - 7, x + part.badge_width, it + 8))
         )
         y = next(free, below_name)
-    elif any(map(Rectangle(x, y - 7, x + part.time_width, y + 8).overlaps, boundary_events)):
+    elif any(map(Rectangle(x, y - 7, x + part.badge_width, y + 8).overlaps, boundary_events)):
         # Boundary events are drawn over their activity, so the label moves into its upper right corner.
-        x = box["x"] + box["width"] - part.time_width - 4
+        x = box["x"] + box["width"] - part.badge_width - 4
         y = box["y"] + 11
-    part.time = TextLine(x, y, time.text)
+    part.badge = TextLine(x, y, text)
 
 
 def _add_counts(part: PicturePart, shape: Json, counts: Mapping[str, Json], unit: int) -> None:
@@ -197,7 +200,7 @@ def _frame(diagram: Json, parts: list[PicturePart], unit: int) -> Picture:
         corners += [(round(it.left), round(it.top)), (round(it.right), round(it.bottom))]
     for box in (shape["box"] for shape in diagram["shapes"]):
         corners += [(box["x"], box["y"] - _TOP_MARGIN), (box["x"] + box["width"] + _MARGIN, box["y"] + box["height"])]
-    corners += [(it.time.x + side, it.time.y) for it in parts if it.time for side in (0, it.time_width)]
+    corners += [(it.badge.x + side, it.badge.y) for it in parts if it.badge for side in (0, it.badge_width)]
     corners += [(it.count.x, it.count.y) for it in parts if it.count and not it.pile]
     xs, ys = zip(*corners, strict=True)
     left, top = min(xs) - _MARGIN, min(ys) - _MARGIN

@@ -6,17 +6,19 @@ The files are workflow state, so between these steps they stay in the page, as h
 from __future__ import annotations
 
 from base64 import b64encode
+from collections.abc import Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse, JsonResponse
+from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.previews import FIELD
-from console.workflows.diagrams.picture import ElementMark, draw_picture
-from console.workflows.modelling import links
+from console.workflows.diagrams.picture import ElementMark
+from console.workflows.modelling import links, replays
 from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
 from provisioning import policy, selectors
 from provisioning.domain.releases import Feature
@@ -62,6 +64,16 @@ def deploy(page: ViewPage) -> HttpResponse:
     except ControlPlaneError as error:
         refusal = error
     return _render_preview(page, files, options, refusal)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.MODELS_WRITE)
+def replay(page: ViewPage) -> HttpResponse:
+    """Preview the files again, with what recently ended instances would have done with them."""
+    page.actor.require(Permission.VARIABLES_READ)
+    if not (files := _read_kept(page.request)):
+        return redirect(page.url("deploy"))
+    return _render_preview(page, files, _read_options(page), None, wants_replay=True)
 
 
 @require_POST
@@ -155,7 +167,7 @@ def _read_promoted(page: ViewPage) -> Json:
 
 
 def _render_preview(
-    page: ViewPage, files: list[Json], options: Json, refusal: ControlPlaneError | None
+    page: ViewPage, files: list[Json], options: Json, refusal: ControlPlaneError | None, *, wants_replay: bool = False
 ) -> HttpResponse:
     preview: Json = {}
     # A second wait for a silent cluster would outlast the request's transaction.
@@ -165,13 +177,20 @@ def _render_preview(
         except ControlPlaneError as error:
             refusal = refusal or error
     shown = [it | found for it, found in zip(files, preview["files"], strict=True)] if preview else files
-    draw_files(shown if preview else [])
     models = [it for file in shown for it in file.get("models", ())]
+    for model in models:
+        model["renewed"] = page.request.POST.getlist(f"renew-{model['id']}")
     called_drafts = []
     # A deployment works without the view, which has the drafts.
     with suppress(ControlPlaneError):
         called_drafts = links.find_called_drafts(page, preview)
+    offers_replay = bool(preview) and preview["is_valid"] and replays.can_replay(page, models)
+    replayed = replays.run_replay(page, files, options, models) if offers_replay and wants_replay else {}
+    draw_files(shown if preview else [], replayed.get("findings", ()))
     context = {
+        "offers_replay": offers_replay,
+        "replay": replayed,
+        "max_replayed": replays.MAX_INSTANCES,
         "options": options,
         "origins": {f"{name}:{it['name']}": it[name] for it in files for name in _ORIGIN if name in it},
         "undoes_later_work": any(
@@ -190,13 +209,13 @@ def _render_preview(
     return page.render("models/deploy", context, refusal.http_status if refusal else HTTPStatus.OK)
 
 
-def draw_files(files: list[Json]) -> None:
-    """Give the files of a preview their pictures."""
+def draw_files(files: list[Json], findings: Sequence[Json] = ()) -> None:
+    """Give the files of a preview their pictures, which also mark the findings of a replay."""
     for number, file in enumerate(files, 1):
-        _draw(file, number)
+        _draw(file, number, findings)
 
 
-def _draw(file: Json, number: int) -> None:
+def _draw(file: Json, number: int, findings: Sequence[Json]) -> None:
     """Give each process its picture, whose marks lead to their lines. An error hides a warning, and that a change."""
     problems = [(kind, it) for kind in ("warning", "error") for it in reversed(file[f"{kind}s"])]
     for index, (_, problem) in enumerate(problems):
@@ -205,9 +224,10 @@ def _draw(file: Json, number: int) -> None:
         changes = [(it["change"], it) for it in model["changes"] if it["change"] != "removed"]
         for line, (_, change) in enumerate(changes):
             change["anchor"] = f"change-{number}-{index}-{line}"
-        if model["diagram"] and (problems or model["version"] != model["latest_version"]):
+        found = replays.list_placed(findings, model["id"])
+        if model["diagram"] and (problems or found or model["version"] != model["latest_version"]):
             marked = [(kind, it) for kind, it in (*changes, *problems) if it["element_id"]]
             marks = {it["element_id"]: ElementMark(kind, it.get("message", "")) for kind, it in marked}
             links = {it["element_id"]: f"#{it['anchor']}" for _, it in marked}
-            model["picture"] = draw_picture(model["diagram"], marks=marks, links=links)
+            model["picture"] = replays.draw_findings(model["diagram"], found, marks, links)
             model["picture_id"] = f"picture-{number}-{index}"

@@ -24,7 +24,7 @@ from provisioning.api.view.pages import cut_page, is_whole_list
 from provisioning.api.view.requests import document_parameters, make_body, make_kinds, make_query, read_content
 from provisioning.api.view.responses import make_response
 from provisioning.errors import OutcomeUnknown
-from provisioning.workflows.changes import list_permissions
+from provisioning.workflows.changes import changes_nothing, list_permissions
 from provisioning.workflows.contract import RESPONSES, ROUTES, Json, ViewRoute, members_of
 from tenants.api import etags
 from tenants.api.idempotency import KEY_HEADER, REPLAY_HEADER
@@ -168,4 +168,5 @@ def _document(route: ViewRoute) -> dict[str, Any]:
         "request": body,
         "responses": responses,
         "tags": ["view"],
+        "extensions": {"x-changes-nothing": True} if changes_nothing(route) else None,
     }

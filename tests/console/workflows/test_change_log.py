@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
 # These work on instances, their data, or how people see their lists. Every other change must be in `list_lives`.
 NO_SETTINGS = re.compile(
     r"(task|instances|waits|repairs|messages|signals|timers|backlogs|jobs/|documents|deliveries|erasures|drafts)"
-    r"|changes|rebuild|import|saved-views|.*/(try|test|missed-records|cancellation)$"
+    r"|changes|rebuild|import|saved-views|replays|test-runs|.*/(try|test|missed-records|cancellation)$"
 )
 # Tests of their own cover these.
 TESTED_APART = {

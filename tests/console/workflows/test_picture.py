@@ -86,13 +86,13 @@ def test_the_tokens_at_a_gateway_leave_its_name_readable(kind, tokens):
 
 def test_a_boundary_event_does_not_cover_the_time_of_its_task():
     picture = draw_picture(make_diagram("Pay"), times={"task": StepTime("1 min 30 s", 1)})
-    (task,) = (it for it in picture.parts if it.time)
-    assert 0 < task.time.y + 8 < min(62, *(it.bounds.top for it in task.lines))
-    assert 0 < task.time.x < task.time.x + task.time_width < 100
+    (task,) = (it for it in picture.parts if it.badge)
+    assert 0 < task.badge.y + 8 < min(62, *(it.bounds.top for it in task.lines))
+    assert 0 < task.badge.x < task.badge.x + task.badge_width < 100
 
 
 @pytest.mark.parametrize(("element_id", "top", "bottom"), [("late", 62, 98), ("end", 22, 58)])
 def test_a_time_leaves_an_events_symbol_free(element_id, top, bottom):
     picture = draw_picture(make_diagram("Pay"), times={element_id: StepTime("12× 1 min", 1)})
-    (time,) = (it.time for it in picture.parts if it.time)
+    (time,) = (it.badge for it in picture.parts if it.badge)
     assert time.y + 8 <= top or time.y - 7 >= bottom
