@@ -16,7 +16,6 @@ from common.errors import Conflict
 from console.views.common import call_and_redirect, organization_page
 from tenants import selectors
 from tenants.actor import Actor
-from tenants.models import User
 from tenants.roles import Permission
 from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account, require_usable_as_primary
 
@@ -28,7 +27,7 @@ class AddressesPage(EmailView):
         """Refuse a primary address that would take an organization's mails to the account's earlier holder."""
         if "action_primary" in request.POST:
             try:
-                require_usable_as_primary(user=cast(User, request.user), address=request.POST.get("email", ""))
+                require_usable_as_primary(user_id=cast(UUID, request.user.pk), address=request.POST.get("email", ""))
             except Conflict as error:
                 messages.error(request, error.message)
                 return redirect("account_email")

@@ -161,11 +161,11 @@ def _count_recent_enlargements(row: Cluster) -> int:
     # A resize enlarges the volumes before it restarts a node, and its rollback leaves them as they are.
     restarts = OperationStep.objects.filter(operation=OuterRef("pk"), kind__in=_RESTART_STEPS, attempts__gt=0)
     is_certain = Q(state=OperationState.SUCCEEDED) | Exists(restarts)
-    operations = operations.annotate(is_recent=in_window, has_enlarged=is_certain)
+    judged = operations.annotate(is_recent=in_window, has_enlarged=is_certain)
     disk_of_size = dict(Size.objects.values_list("pk", "disk_mib"))
     count = 0
     largest_mib = 0
-    for changes, has_enlarged, is_recent in operations.values_list("changes", "has_enlarged", "is_recent"):
+    for changes, has_enlarged, is_recent in judged.values_list("changes", "has_enlarged", "is_recent"):
         before_mib, after_mib = changes.get("disk_mib") or [disk_of_size.get(slug) for slug in changes["plan_type"]]
         # The disk of an operation that has failed or was cancelled may have arrived all the same.
         if not after_mib or (not has_enlarged and after_mib > row.disk_mib):

@@ -93,14 +93,15 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
 
 
 @transaction.atomic
-def require_usable_as_primary(*, user: User, address: str) -> None:
+def require_usable_as_primary(*, user_id: UUID, address: str) -> None:
     """Keep an organization's mails, which go to the primary address, from an account's earlier holder.
 
     Raises:
         Conflict: the account is unconfirmed in an organization that has not verified the address's domain.
     """
-    with acting_as(user.pk):
-        members = list(Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user=user).select_related("organization"))
+    with acting_as(user_id):
+        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user_id=user_id)
+        members = list(marked.select_related("organization"))
     for member in members:
         with acting_in(member.organization_id):
             is_own_domain = is_verified_address(member.organization_id, address)
