@@ -202,14 +202,27 @@ class KubernetesBackend:
         Raises:
             Permanent: the region has no image, or the size or the region's values are refused.
         """
+        self._check_rendering(desired, self._charts)
+
+    def _check_start(self, desired: DesiredCluster) -> None:
+        """Like `check_move`, but a cluster that keeps its earlier values does not depend on the present ones."""
+        try:
+            self.check_move(desired)
+        except Permanent:
+            workload = read_workload(self._api, desired.cluster_id)
+            if (charts := self._earlier_values.find_charts(desired, workload)) is None:
+                raise
+            self._check_rendering(desired, charts)
+
+    def _check_rendering(self, desired: DesiredCluster, charts: Charts) -> None:
         self._settings.require_image()
         if reason := layouts.refusal_reason(desired.size, desired.release.version):
             raise Permanent(reason)
-        self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
+        charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
 
     def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
         """See `ClusterBackend`, `reservation` and `volumes`. A node that does not serve waits only for a growth."""
-        self.check_move(desired)
+        self._check_start(desired)
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
         require_safe_restart(desired, workload, node_ids)
@@ -263,7 +276,7 @@ class KubernetesBackend:
             Permanent: the failure needs manual intervention.
         """
         # Check first, so that a refusal does not leave an empty namespace behind.
-        self.check_move(desired)
+        self._check_start(desired)
         fenced = self._writer.acquire_or_create(desired, fencing_token)
         needed = max(nodes, default=0) + 1
         if fenced.is_new:

@@ -60,8 +60,8 @@ class EarlierValues:
         digest = workload.template.settings_digest
         if digest not in self._charts and (stored := self._read_all().get(digest)):
             earlier = self.settings.with_pod_values(json.loads(stored))
-            # The digest also covers the backup store, whose earlier keys are not kept.
-            if earlier.start_digest == digest:
+            # The digest also covers the backup store, whose earlier keys are neither kept nor renewed.
+            if earlier.start_digest == digest and earlier.has_fixed_store_key == self.settings.has_fixed_store_key:
                 self._charts[digest] = Charts(earlier)
         return self._charts.get(digest)
 

@@ -21,6 +21,8 @@ from provisioning.domain.spec import DesiredCluster, DesiredRelease, Lifecycle
 LATE_SECONDS = 30.0
 # A process that runs gets longer, because it may be loading much data.
 NEVER_READY_SECONDS = 120.0
+# Pulling an image or attaching a volume can take minutes, and the pod's status shows no obstacle meanwhile.
+SLOW_START_SECONDS = 300.0
 FAILED_START_DRIFT = "a pod has not started with the region's earlier values"
 
 
@@ -80,8 +82,10 @@ class FailedStarts:
             return False
         if pod.is_engine_up:
             return pod.starting_seconds(now) > NEVER_READY_SECONDS
-        # An obstacle may pass within moments, whereas untried values may never work.
-        if pod.explain_obstacle() and not are_untried(self._desired, self._start_digest):
-            return True
         age = now - parse_time(str(meta(pod.raw)["creationTimestamp"]))
-        return age.total_seconds() > LATE_SECONDS
+        has_obstacle = bool(pod.explain_obstacle())
+        if not are_untried(self._desired, self._start_digest):
+            return has_obstacle or age.total_seconds() > LATE_SECONDS
+        # An obstacle may pass within moments, whereas untried values may never work.
+        has_tried_values = pod.settings_digest == self._desired.tried_settings
+        return age.total_seconds() > (SLOW_START_SECONDS if has_tried_values and not has_obstacle else LATE_SECONDS)

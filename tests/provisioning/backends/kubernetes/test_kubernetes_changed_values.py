@@ -18,7 +18,7 @@ from provisioning.backends.kubernetes.failed_starts import FAILED_START_DRIFT
 from provisioning.backends.kubernetes.objects.kinds import labels
 from provisioning.backends.kubernetes.objects.names import POD_VALUES, SYSTEM, WAKE_AT
 from provisioning.backends.kubernetes.workload import read_workload
-from provisioning.domain.spec import DesiredRelease
+from provisioning.domain.spec import DesiredRelease, Lifecycle
 from tests.charts.cases import merged
 from tests.engine_releases import LATER_RELEASE
 from tests.provisioning.backends.conftest import served_store
@@ -176,6 +176,22 @@ def test_a_restart_keeps_the_earlier_values_unless_it_is_meant_to_try_the_presen
         trial = replace(restarted, requested_restarts=2, tries_settings=True)
         assert not reconcile_fully(changed, trial).has_outdated_settings
         assert all(labels(pod.raw)["pool"] == "second" for pod in await_pods(harness, trial))
+
+
+def test_a_cluster_resumes_although_the_chart_refuses_the_untried_values(harness):
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        with_retries(harness.backend.store_settings)
+        reconcile_fully(harness, replace(desired, lifecycle=Lifecycle.SUSPENDED))
+        changed = with_values(harness, {"scheduling": {"nodeSelecter": {"pool": "second"}}})
+        resumed = replace(desired, tried_settings=harness.settings.start_digest)
+        with pytest.raises(Permanent):
+            changed.check_move(resumed)
+
+        assert changed.observe(resumed).exists
+        with_retries(lambda: changed.start(resumed, [0], fencing_token=harness.next_token()))
+
+        assert len(await_pods(harness, resumed)) == 1
 
 
 def test_the_region_keeps_only_the_present_values_and_those_in_use(harness):

@@ -71,6 +71,15 @@ def test_untried_values_replace_a_pod_only_if_its_obstacle_lasts():
     assert is_replaced(single.pod(age_seconds=31, phase="Pending", conditions=UNSCHEDULED), desired=on_trial)
 
 
+def test_a_slow_start_with_the_tried_values_gets_minutes_before_untried_ones_replace_it():
+    on_trial = replace(single.DESIRED, tried_settings="earlier")
+    slow = PODS["waiting for a mount"][0]
+
+    assert not is_replaced(slow, desired=on_trial)
+    assert is_replaced(slow, "mistyped", desired=on_trial)
+    assert is_replaced(single.pod(age_seconds=301, phase="Pending"), desired=on_trial)
+
+
 def test_a_change_that_the_planner_has_not_begun_does_not_come_with_the_values():
     assert not is_replaced(PODS["unscheduled"][0], desired=replace(single.DESIRED, requested_restarts=1))
 
