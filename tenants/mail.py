@@ -183,6 +183,7 @@ def render(row: OutgoingMail) -> RenderedMail | None:
         "topic": topic,
         "status": STATUS_FINDERS[0](topic.account_of) if topic and topic.account_of else None,
         "address": row.address,
+        "account_address": row.user.email if row.user else "",
         "public_url": settings.PUBLIC_URL,
         "notice": _NOTICES.get(row.subject_id, "the way you sign in was changed"),
         "subject_id": row.subject_id,

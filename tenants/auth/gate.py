@@ -14,6 +14,7 @@ from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
 from tenants.models import IdentityProvider, Membership
 from tenants.roles import Role
 from tenants.scoping import acting_in
+from tenants.services.federation.domains import verified_domains
 from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
 from tenants.services.federation.identity_providers import blank_provider
 
@@ -75,4 +76,6 @@ def _explain_need_for_provider(membership: Membership) -> str:
 @transaction.atomic
 def _has_provider(organization_id: UUID) -> bool:
     with acting_in(organization_id):
-        return IdentityProvider.objects.for_organization(organization_id).exists()
+        has_provider = IdentityProvider.objects.for_organization(organization_id).exists()
+        # A provider signs in only the addresses of verified domains.
+        return has_provider and bool(verified_domains(organization_id))

@@ -13,7 +13,7 @@ from uuid import UUID
 
 from django.db import migrations
 
-from tenants.tokens import lasting_digest
+from tenants.tokens import lasting_digests
 
 # The members whose account is older than their membership, once for each of their names.
 NAMES_OF_OLDER_ACCOUNTS = """
@@ -51,7 +51,7 @@ WHERE held_name <> '' AND (is_federated OR EXISTS (
 ACCOUNTS_OF_LEAVERS = """
 SELECT organization_id, user_id FROM tenants_scimuser WHERE user_id IS NOT NULL
 UNION SELECT organization_id, account_id FROM tenants_formeraddress AS former
-WHERE membership_id NOT IN (SELECT id FROM tenants_membership) AND (external_id <> '' OR EXISTS (
+WHERE NOT EXISTS (SELECT FROM tenants_membership WHERE id = former.membership_id) AND (external_id <> '' OR EXISTS (
     SELECT FROM tenants_domain AS own
     WHERE own.organization_id = former.organization_id AND own.verified_at IS NOT NULL
         AND own.name = split_part(former.address, '@', 2)
@@ -70,12 +70,14 @@ def mark_reused_accounts(apps: Any, schema_editor: Any) -> None:
         reused = set(cursor.fetchall())
         cursor.execute(NAMES_OF_OLDER_ACCOUNTS)
         names = cursor.fetchall()
-    barred = set(FormerMember.objects.values_list("digest", flat=True))
+    # An address without a role was barred although no member had it, as after the owner's rename.
+    barred = set(FormerMember.objects.exclude(role="").values_list("digest", flat=True))
     # Only the audit trail has the removals from before an organization's first domain.
     removals = AuditEvent.objects.filter(action="member.removed")
     removed = set(removals.values_list("organization", "changes__email__0"))
-    for organization_id, user_id, name in names:
-        if (organization_id, name) in removed or lasting_digest(f"former member {organization_id} {name}") in barred:
+    digests = lasting_digests(f"former member {organization_id} {name}" for organization_id, _, name in names)
+    for (organization_id, user_id, name), digest in zip(names, digests, strict=True):
+        if (organization_id, name) in removed or digest in barred:
             reused.add((organization_id, user_id))
     marks: dict[UUID, list[UUID]] = defaultdict(list)
     for organization_id, user_id in sorted(reused):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from typing import TypeVar
@@ -101,6 +102,12 @@ def keep_first_pepper() -> None:
 def lasting_digest(text: str) -> str:
     """Return a hash that no rotation changes, for a text that nobody may ever present again. One query."""
     return _hash(_load_first_pepper(), text)
+
+
+def lasting_digests(texts: Iterable[str]) -> list[str]:
+    """Return the `lasting_digest` of each text. One query."""
+    pepper = _load_first_pepper()
+    return [_hash(pepper, text) for text in texts]
 
 
 def _load_first_pepper() -> str:

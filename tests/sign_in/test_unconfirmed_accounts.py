@@ -26,7 +26,9 @@ from tenants.models import (
     ScimUser,
     User,
 )
+from tenants.services.accounts import make_primary
 from tenants.services.federation.identity_providers import delete_provider
+from tenants.services.former_members import bar_address
 from tenants.services.organizations import replace_owner
 from tenants.services.retention import delete_old_events
 from tests.closing.steps import read_download
@@ -36,9 +38,9 @@ from tests.provisioning.conftest import make_clusters, region
 from tests.sign_in.hosted_providers import by_lasting_id, entra_id, hire, okta, sign_in_at
 from tests.sign_in.saml_provider import make_provider
 from tests.sign_in.visitor import PASSWORD, text_of
+from tests.tenants.device_logins import call, log_in
 from tests.tenants.directory import ADA, Directory, member
-from tests.tenants.mailbox import accounts_reset_by
-from tests.tenants.test_logins import call, log_in
+from tests.tenants.mailbox import accounts_reset_by, deliver_all
 
 __all__ = ["region"]
 pytestmark = pytest.mark.django_db
@@ -136,6 +138,48 @@ def test_a_reactivated_user_is_marked(directory, is_upgrade_first):
     directory.activate(entry, True)
 
     assert (list_marked() if is_upgrade_first else upgrade()) == [ADA]
+
+
+def test_a_user_whose_leaver_has_made_a_private_address_primary_returns_with_another_account(directory):
+    entry = directory.add(ADA, externalId="ada")
+    leaver = member().user
+    directory.activate(entry, False)
+    let_a_day_pass()
+    upgrade()
+    make_primary(user=leaver, address="ada@private.example")
+
+    directory.activate(entry, True)
+
+    assert (member().user.email, list_marked()) == (ADA, [])
+    assert member().user_id != leaver.pk
+
+
+def test_an_address_that_was_barred_without_a_removal_marks_nobody(alice, acorn, corp):
+    employee = make_person(acorn, email=ADA)
+    User.objects.filter(pk=employee.user.pk).update(date_joined=F("date_joined") - timedelta(days=1))
+    bar_address(acorn.pk, ADA)
+
+    assert upgrade() == []
+
+
+def test_a_provider_without_a_domain_locks_no_marked_member_out(acorn, corp, entry):
+    upgrade()
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 403
+
+    Domain.objects.all().delete()
+
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 200
+
+
+def test_a_member_whose_new_account_has_a_subaddress_is_told_so(alice, api, birch, entry):
+    make_membership(birch, user=member().user, role="viewer")
+    upgrade()
+
+    address = decide(api(alice), "replace", member()).json()["email"]
+
+    assert address != ADA
+    assert accounts_reset_by(address) == [Membership.objects.get(user__email=address).user]
+    assert any(address in mail.body for mail in deliver_all() if mail.to == [ADA])
 
 
 @pytest.mark.parametrize("is_provider_new", [False, True])

@@ -9,43 +9,18 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from provisioning.services.stale_database import mark_stale
-from tenants import tokens
 from tenants.api import throttling
-from tenants.api.token_views import DEVICE_GRANT
 from tenants.models import AuditEvent, CacheEntry, Domain, Login, Membership, Organization, User
 from tenants.scoping import acting_in
 from tenants.services import device_codes
 from tenants.services.accounts import end_all_sessions
 from tenants.services.federation.domains import delete_domain
-from tests.conftest import RestClient, WebClient, web_role
+from tests.conftest import web_role
 from tests.factories import make_credential, make_membership, sign_in_with_factor
 from tests.sign_in.saml_provider import enter, make_provider
+from tests.tenants.device_logins import call, log_in, oauth, poll, refresh
 
 pytestmark = pytest.mark.django_db
-
-
-def oauth(path, **fields):
-    return WebClient().post(f"/oauth/{path}", {"client_id": "flowplane-cli"} | fields).json()
-
-
-def poll(started):
-    tokens.ensure_signing_key()
-    return oauth("token", grant_type=DEVICE_GRANT, device_code=started["device_code"])
-
-
-def refresh(granted, **fields):
-    return oauth("token", grant_type="refresh_token", refresh_token=granted["refresh_token"], **fields)
-
-
-def log_in(console, scope=""):
-    started = oauth("device_authorization", scope=scope)
-    assert console.post("/device", {"user_code": started["user_code"]}).status_code == 302
-    return poll(started)
-
-
-def call(granted, path="me", method="get", **body):
-    headers = {"Authorization": f"Bearer {granted['access_token']}"}
-    return getattr(RestClient(), method)(f"/api/v1/{path}", body, format="json", headers=headers)
 
 
 def test_a_code_is_confirmed_for_one_organization_and_works_once(alice, charlie, browser, monkeypatch):

@@ -10,6 +10,7 @@ from django.db.models.functions import Now
 
 from tenants.federation.identifiers import is_name
 from tenants.models import AuditEvent, ScimUser, User
+from tenants.services.federation.domains import is_verified_address
 from tenants.services.former_addresses import former_addresses
 
 # A directory may reactivate a user with one request, and send the user's attributes with the next.
@@ -44,6 +45,13 @@ def _find_by_lasting_id(row: ScimUser) -> UUID | None:
     forgotten = former_addresses(row.organization_id).filter(external_id=external_id).last()
     # Earlier releases also recorded names.
     return forgotten.account_id if forgotten and not is_name(external_id, [forgotten.address]) else None
+
+
+def has_left_with_account(row: ScimUser) -> bool:
+    """Return whether an inactive user's account may be a leaver's, and now sends its mails to a private address."""
+    if row.is_active or row.user is None or row.organization_id not in row.user.unconfirmed_organization_ids:
+        return False
+    return not is_verified_address(row.organization_id, row.user.email)
 
 
 def is_next_holder(row: ScimUser, attributes: dict[str, Any]) -> bool:

@@ -31,7 +31,13 @@ from tenants.services.address_reuse import (
 )
 from tenants.services.federation.addresses import follow_rename, is_rename_pending
 from tenants.services.federation.domains import domain_of, is_verified_address, verified_domains
-from tenants.services.federation.external_ids import find_earlier_account, is_next_holder, lasting_id_in, names_in
+from tenants.services.federation.external_ids import (
+    find_earlier_account,
+    has_left_with_account,
+    is_next_holder,
+    lasting_id_in,
+    names_in,
+)
 from tenants.services.federation.links import follow_names, restore_link
 from tenants.services.former_addresses import addresses_of, former_addresses, record_arrival
 from tenants.services.former_members import bar_address, find_former_member
@@ -85,7 +91,7 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     row = row or ScimUser(organization_id=actor.organization)
     is_active = attributes.get("active", is_new or row.is_active)
     (actor if is_active else actor.for_revoking()).require(Permission.MEMBERS_WRITE)
-    if is_next_holder(row, attributes):
+    if is_next_holder(row, attributes) or (is_active and has_left_with_account(row)):
         _vacate(actor, row)
     was_active, old_address, is_changed = row.is_active, row.address, attributes != row.attributes
     row.is_active, old_names = is_active, _sign_in_names(row)

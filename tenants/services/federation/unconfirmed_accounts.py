@@ -14,7 +14,7 @@ from django.db.models import CASCADE, F, Func, ManyToOneRel, Value
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import AddressLoss, Membership, ScimUser, User
+from tenants.models import AddressLoss, MailKind, Membership, ScimUser, User
 from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.recovery import LEAVING, confirmed_addresses
 from tenants.roles import Permission
@@ -26,6 +26,7 @@ from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
 from tenants.services.groups import add_to_group
 from tenants.services.lost_addresses import block_resets
+from tenants.services.mails import queue_mail
 from tenants.services.organizations import lock_member, lock_organization, remove_member
 
 
@@ -87,6 +88,9 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
         entries.filter(user=user).update(user=None)
         entries.filter(pk=entry.pk).update(user=user, former_access=None, group_ids=[])
     member.refresh_from_db()
+    if member.awaited_address:
+        # Nothing else tells the member the subaddress with which they can set a password.
+        queue_mail(kind=MailKind.ADDRESS_CHANGED, address=address, user=user, subject_id="replaced")
     changes = {"email": (former.user.email, user.email), "role": (None, member.role)}
     audit.record(actor, action="member.account_replaced", target=member, changes=changes)
     return member
