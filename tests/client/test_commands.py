@@ -287,6 +287,19 @@ def test_a_replay_that_runs_out_of_time_says_so(flowctl, server, count, exit_cod
     assert (result.exit_code, message in result.stderr) == (exit_code, True)
 
 
+@pytest.mark.parametrize(
+    ("count", "doubts", "state", "is_judged"),
+    [(3, 3, "current", False), (3, 2, "current", True), (0, 0, "rebuilding", False), (0, 0, "current", True)],
+)
+def test_a_pipeline_does_not_pass_on_a_replay_that_has_judged_nothing(flowctl, server, count, doubts, state, is_judged):
+    counts = {"instance_count": count, "same_path_count": count - doubts, "cannot_tell_count": doubts}
+    counts |= {"other_path_count": 0, "new_incident_count": 0}
+    replay = {"summary": "Done.", "is_cut_short": False, "errors": [], "findings": [], "view": {"state": state}}
+    for option, fails in (("--replay", False), ("--fail-on-new-incidents", not is_judged)):
+        server.answers += [(200, {"is_valid": True, "preview_id": "1", "files": []}), (200, replay | counts)]
+        assert flowctl(f"deploy {ID} {__file__} --dry-run {option}").exit_code == (7 if fails else 0)
+
+
 @pytest.mark.parametrize("operation", ["replay_instances", "run_model"])
 def test_an_operation_that_changes_nothing_needs_no_confirmation(flowctl, server, operation):
     server.answers.append((200, {}))

@@ -27,6 +27,18 @@ _FAULTY = {
         write_timer("pause", "timerEventDefinitionValue", "soon"),
     ],
 }
+_COUNT = '<zeebe:script expression="=1" resultVariable="one"/>'
+_LOOP = write_chain(
+    "run_loop",
+    [
+        models.START,
+        write_job("first", "First", "first"),
+        write_job("second", "Second", "second"),
+        write_step("scriptTask", "count", "Count", _COUNT),
+        write_step("exclusiveGateway", "again", "Again?"),
+    ],
+    beside='<sequenceFlow id="back" sourceRef="again" targetRef="count"/>',
+)
 _CALLED = write_chain("run_called", [models.START, write_job("pick", "Pick", "pick"), END])
 _CALLER = write_chain(
     "run_caller",
@@ -188,6 +200,28 @@ class RunSteps(EditorSteps):
         page.locator("#run-cards").get_by_label("Duration").fill("61 min")
         page.locator("#run-cards").get_by_label("Duration").press("Enter")
         expect(self.status).to_have_text("The instance has completed.")
+
+    def go_around_a_broken_draft(self):
+        self.store("run-broken", "bpmn", write_chain("run_broken", [models.START, write_job("work", "Work", ""), END]))
+        self.open_model(
+            "run-hopeful", write_chain("run_hopeful", [models.START, write_call("c", "Call", "run_broken")])
+        )
+        self.page.locator("#editor-run").press("Enter")
+        expect(self.status).to_contain_text("The model cannot run")
+        expect(self.page.get_by_role("link", name="Open drafts")).to_be_visible()
+        self.page.get_by_label("Use the drafts of called models").uncheck()
+        expect(self.page.locator("#run-cards")).to_contain_text("The process run_broken is missing.")
+        self.user.errors[:] = [it for it in self.user.errors if "status of 503" not in it]
+
+    def step_out_of_a_loop(self):
+        self.open_model("run-loop", _LOOP)
+        self.open_run()
+        self.answer("Order placed", "Start instance")
+        self.answer("First", "Complete job")
+        self.answer("Second", "Complete job")
+        expect(self.status).to_have_text("The test run has reached a limit.", timeout=30_000)
+        self.page.locator("#run-step-back").click()
+        expect(self.status).to_have_text("The instance waits at Second.")
 
     def open_fields(self):
         for prefix, steps in _FAULTY.items():

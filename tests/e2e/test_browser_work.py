@@ -195,6 +195,12 @@ def test_a_test_run_takes_answers_for_called_processes_and_incidents(ada, cluste
     RunSteps(ada, cluster_id, checker).answer_every_kind()
 
 
+def test_a_test_run_has_a_way_out_of_a_broken_draft_and_of_a_loop(ada, cluster_id, checker):
+    steps = RunSteps(ada, cluster_id, checker)
+    steps.go_around_a_broken_draft()
+    steps.step_out_of_a_loop()
+
+
 def test_an_error_in_the_editor_opens_its_field(ada, cluster_id, checker):
     RunSteps(ada, cluster_id, checker).open_fields()
 

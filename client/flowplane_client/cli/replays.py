@@ -45,9 +45,21 @@ def check_replay(replay: dict[str, Any], *, fails_on_new_incidents: bool) -> Non
         raise Unavailable(replay["summary"], {"code": "nothing_replayed"})
     if fails_on_new_incidents and replay["new_incident_count"]:
         raise NewIncidents(f"{replay['new_incident_count']} of {count} replayed instances would get a new incident.")
+    if fails_on_new_incidents and (reason := _explain_lack_of_verdicts(replay)):
+        raise Unavailable(f"A new incident cannot be ruled out, because {reason}.", {"code": "nothing_replayed"})
     if replay["cannot_tell_count"]:
         output.tell(f"Warning: For {replay['cannot_tell_count']} of {count}, a new incident cannot be ruled out.")
     if replay["is_cut_short"]:
         output.tell(f"Warning: The time has run out. Ended instances beyond these {count} were not replayed.")
     if replay["view"]["state"] != "current":
         output.tell(f"Warning: The history is not current ({replay['view']['state']}), so instances may be missing.")
+
+
+def _explain_lack_of_verdicts(replay: dict[str, Any]) -> str:
+    """Return why the replay has judged nothing although the files may concern instances, or ""."""
+    count = replay["instance_count"]
+    if count and replay["cannot_tell_count"] == count:
+        return f"none of the {count} replayed instances has got a verdict"
+    if not count and replay["view"]["state"] != "current":
+        return f"the history is not current ({replay['view']['state']}) and has no instance to replay"
+    return ""

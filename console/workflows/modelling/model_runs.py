@@ -53,6 +53,8 @@ def run_in_editor(page: ViewPage) -> HttpResponse:
         "rows": [_describe(typed, sent) | outcome for typed, sent, outcome in played],
     }
     shown = {name: answer[name] for name in ("state", "started_at", "inputs", "elements", "flows", "incidents")}
+    has_foreign_error = any(it["file_name"] not in ("", file["name"]) for it in result["errors"])
+    shown["has_drafts"] = has_foreign_error or any(it["draft_id"] for it in result["models"])
     for part in ("status", "cards", "trail"):
         shown[f"{part}_html"] = render_to_string(f"console/workflows/editor/run/{part}.html", context, page.request)
     return JsonResponse(shown)
@@ -86,7 +88,8 @@ def _read_run(request: HttpRequest) -> Json:
 
 def _make_body(file: Json, run: Json) -> Json:
     process_id = run.get("process_id", "")
-    body = {"files": [file], "dialect": "detect", "uses_drafts": True, "process_id": process_id, "inputs": []}
+    uses_drafts = run.get("uses_drafts", True)
+    body = {"files": [file], "dialect": "detect", "uses_drafts": uses_drafts, "process_id": process_id, "inputs": []}
     start = run.get("start")
     if start is None:
         return body

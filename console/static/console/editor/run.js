@@ -5,7 +5,7 @@ window.connectTestRun = (library, writeRequest, isStored) => {
   const TIMEOUT_MS = 60_000;
   const MAX_ATTEMPTS = 4;
   const byId = (id) => document.getElementById(id);
-  const [panel, trail, processChoice] = ["side-run", "run-trail", "run-process"].map(byId);
+  const [panel, trail, processChoice, draftsChoice] = ["side-run", "run-trail", "run-process", "run-drafts"].map(byId);
 
   // The address names the draft, from its first save on.
   const storageName = () => `test-run:${panel.dataset.user}:${location.pathname}${location.search}`;
@@ -13,6 +13,7 @@ window.connectTestRun = (library, writeRequest, isStored) => {
   // Without `start`, the inputs wait for a new one.
   let run = recall() || { start: null, inputs: [] };
   let outcomes = [];
+  let isStopped = false;
   let isOpen = false;
   const keep = () => {
     try {
@@ -70,6 +71,9 @@ window.connectTestRun = (library, writeRequest, isStored) => {
   const show = (result, options) => {
     const isShown = Boolean(result && run.start);
     outcomes = result?.inputs ?? [];
+    isStopped = result?.state === "stopped";
+    draftsChoice.checked = run.uses_drafts !== false;
+    byId("run-drafts-field").hidden = draftsChoice.checked && !result?.has_drafts;
     byId("run-status").innerHTML = result?.status_html ?? "";
     byId("run-step-back").disabled = result?.state === "invalid";
     showControls();
@@ -155,12 +159,14 @@ window.connectTestRun = (library, writeRequest, isStored) => {
     return former;
   };
   const stepBack = () => {
-    const index = runInputs.findLastPlayed(outcomes);
+    // The input at which a run has reached a limit has no outcome, and follows the last one that was played.
+    const lastPlayed = runInputs.findLastPlayed(outcomes);
+    const index = isStopped && lastPlayed + 1 < run.inputs.length ? lastPlayed + 1 : lastPlayed;
     return index < 0 ? takeBackStart() : run.inputs.splice(index, 1)[0];
   };
 
   const clear = () => {
-    run = { process_id: run.process_id, start: null, inputs: [] };
+    run = { process_id: run.process_id, uses_drafts: run.uses_drafts, start: null, inputs: [] };
     cards.clear();
   };
 
@@ -181,6 +187,10 @@ window.connectTestRun = (library, writeRequest, isStored) => {
   byId("run-clear").addEventListener("click", () => change(clear));
   processChoice.addEventListener("change", () => {
     run.process_id = processChoice.value;
+    enqueue(replay);
+  });
+  draftsChoice.addEventListener("change", () => {
+    run.uses_drafts = draftsChoice.checked;
     enqueue(replay);
   });
   trail.addEventListener("click", ({ target }) => {
