@@ -26,10 +26,6 @@ from tenants.models import OwnedByOrganization
 _IS_OPEN = Q(state__in=[state.value for state in OPEN_STATES])
 # A cluster has at most one open change, and beside it one open operation of each of these kinds.
 IS_SIDE_OPERATION = Q(kind__in=[kind.value for kind in SIDE_KINDS])
-# Operations and the audit trail name one of these as the actor, and so say why.
-NEW_STORE = "Flowplane (new backup store)"
-NEW_SETTINGS = "Flowplane (new region settings)"
-IS_AUTOMATIC_RESTART = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
 
 
 def list_operation_kinds() -> list[tuple[str, str]]:

@@ -19,7 +19,6 @@ from provisioning.domain.enums import (
     Condition,
     ConditionStatus,
     ConditionType,
-    OperationKind,
     StepKind,
 )
 from provisioning.domain.health import Health, assess
@@ -30,9 +29,10 @@ from provisioning.domain.spec import (
 )
 from provisioning.domain.start_backoff import StartBackoff
 from provisioning.models import Backup, Cluster, Operation, OperationStep
-from provisioning.models.operations import IS_AUTOMATIC_RESTART, IS_SIDE_OPERATION
+from provisioning.models.operations import IS_SIDE_OPERATION
 from provisioning.policy.declaration import Declaration, Undo
 from provisioning.policy.kinds import RELEASE_CHANGES, ROLLOUT_TIMEOUT, declaration_of
+from provisioning.selectors.automatic_restarts import is_automatic_restart
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
 from provisioning.selectors.situations import situation_of
 
@@ -185,9 +185,8 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         tried_settings=_find_tried_settings(row),
         unsuited_settings=row.region.settings_checked_for_zones if row.lacking_zone else None,
     )
-    if situation.operation == OperationKind.RESTART:
-        is_automatic = row.operations.filter(IS_AUTOMATIC_RESTART, pk=annotated.open_operation_id).exists()
-        desired = replace(desired, tries_settings=is_automatic)
+    if is_automatic_restart(row, situation.operation, annotated.open_operation_id):
+        desired = replace(desired, tries_settings=True)
     declared = declaration_of(situation.operation)
     if declared.changes_size or (situation.operation and row.previous_size_id):
         desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))

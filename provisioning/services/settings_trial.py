@@ -15,7 +15,7 @@ from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionTyp
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.models import Operation, Region
 from provisioning.models.condition_filters import has_condition
-from provisioning.models.operations import IS_AUTOMATIC_RESTART
+from provisioning.selectors.automatic_restarts import IS_AUTOMATIC_RESTART
 
 IS_OPEN = Q(state__in=OPEN_STATES)
 # A failed restart counts until the cluster is up to date, or is restarted or changed again.

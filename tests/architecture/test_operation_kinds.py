@@ -36,13 +36,13 @@ FEATURES = {
     "provisioning/policy/rules.py": "BACK_UP CREATE MOVE RECOVER",
     "provisioning/reconciler/expanding.py": "EXPAND_DISK UPGRADE",
     "provisioning/reconciler/revoking.py": "REVOKE_ACCESS",
+    "provisioning/selectors/automatic_restarts.py": "RESTART",
     "provisioning/selectors/backups.py": "CREATE",
     "provisioning/selectors/deletion_limit.py": "DELETE",
     "provisioning/selectors/moves.py": "SET_ARCHIVE",
     "provisioning/selectors/quota.py": "EXPAND_DISK",
     "provisioning/selectors/sleep_forecast.py": "SUSPEND",
     "provisioning/services/cluster/automatic_growth.py": "EXPAND_DISK RESIZE",
-    "provisioning/services/settings_trial.py": "RESTART",
     "provisioning/services/cluster/cluster_settings.py": "SET_ARCHIVE UPDATE",
     "provisioning/services/cluster/clusters.py": (
         "BACK_UP CREATE DELETE DOWNGRADE RESIZE RESTART RESTORE_BACKUP RESUME REVOKE_ACCESS SUSPEND UNDO_DELETION "

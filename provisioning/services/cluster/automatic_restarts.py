@@ -12,7 +12,7 @@ from provisioning.domain.enums import ConditionStatus, ConditionType, OperationS
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, Region
 from provisioning.models.condition_filters import IS_AVAILABLE, LACKS_NODE, has_condition
-from provisioning.models.operations import IS_AUTOMATIC_RESTART, NEW_SETTINGS
+from provisioning.selectors.automatic_restarts import IS_AUTOMATIC_RESTART, NEW_SETTINGS
 from provisioning.services import settings_trial, store_folders
 from provisioning.services.cluster import clusters, region_settings
 from provisioning.services.settings_trial import HAS_STALLED, IS_OPEN

@@ -14,7 +14,8 @@ from provisioning.backends.base import HasStartSettings
 from provisioning.domain.enums import OperationState
 from provisioning.models import Cluster, Region
 from provisioning.models.condition_filters import IS_AVAILABLE, IS_STALLED
-from provisioning.models.operations import IS_SIDE_OPERATION, NEW_SETTINGS
+from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.selectors.automatic_restarts import NEW_SETTINGS
 from provisioning.services.cluster.operation_requests import retry_operation
 from provisioning.services.operations import make_due
 from provisioning.sql import MAX_WORKER_CRASHES

@@ -29,8 +29,8 @@ from provisioning.backends.engine.stores.store import BackupStore, StoreClient, 
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import is_managed
 from provisioning.models import Cluster, Region
-from provisioning.models.operations import NEW_STORE
 from provisioning.models.stores import FolderRole, StoredFolder
+from provisioning.selectors.automatic_restarts import NEW_STORE
 from provisioning.services import orphans, store_folders
 from provisioning.services.cluster.automatic_restarts import RESTART_INTERVAL, has_free_slot, request_restart
 from provisioning.services.fleet_pass import is_regions_failure

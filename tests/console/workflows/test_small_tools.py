@@ -11,8 +11,8 @@ from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.conftest import set_role
 from tests.console.pages import text_of
+from tests.console.workflows.event_models import EVENTS
 from tests.console.workflows.served_cluster import cluster, view
-from tests.console.workflows.test_manual_actions import EVENTS
 from tests.factories import make_person, unique
 from tests.views import view_engine
 

@@ -119,7 +119,7 @@ def test_every_write_is_audited_unless_it_is_the_ordinary_work_of_a_client():
         name, path = route.handler.__name__, re.sub(r"{\w+}", "1", route.path)
         is_work = re.fullmatch(
             "(tasks|waits|decisions)/.*|task-(columns|changes|views.*)|instances|messages|signals|documents/upload"
-            "|import/instances",
+            "|import/instances|test-runs|replays",
             path,
         )
         for method, target in ((route.method, path), (f"{route.method}-IF", f"/{path}//")):

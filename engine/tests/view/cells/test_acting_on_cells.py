@@ -22,7 +22,7 @@ from tests.node.cells.cells import Cells
 from tests.node.process import has_unhandled_failure
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient
-from tests.view.playing.test_process import play, work
+from tests.view.playing.claims import play, work
 
 from tests.waiting import wait_until
 

@@ -9,28 +9,12 @@ from tests.languages.bpmn.build import call, end, exclusive, process, script_tas
 from tests.node.process import NodeProcess
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient, find_view
+from tests.view.playing.claims import claim, play, work
 from tests.view.playing.scenario import describe_files
-from tests.view.playing.test_replays import claim
 
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
-
-
-def play(client, path, *files, **body):
-    """A machine that runs other tests may need a second request to start the process."""
-
-    def ask():
-        response = client.request("POST", path, json={"files": describe_files(*files), **body})
-        return response.status_code not in (422, 503) and response
-
-    return result_of(wait_until(ask))
-
-
-def work(client, *job_types, **result):
-    for job_type in job_types:
-        for job in client.take_jobs(job_type):
-            client.post(f"jobs/{job['jobKey']}/completion", variables=result if job_type == "score" else {})
 
 
 def test_a_run_takes_called_models_from_drafts_or_the_cluster_and_a_replay_reads_the_history(client):

@@ -25,24 +25,10 @@ from tests.languages.bpmn.build import (
     when,
 )
 from tests.languages.dmn.build import DISCOUNT, decision_task
+from tests.view.playing.claims import claim
 from tests.view.playing.scenario import PlayScenario
 
 SCORES = (10, 71, 80, 85, 86, 99)
-
-
-def claim(condition="=risk > 70", first=None, process_id="process"):
-    return process(
-        start(),
-        first or service_task("score", outputs={"risk": "=score"}),
-        exclusive("check", default="low", name="Check risk"),
-        when(condition),
-        service_task("review", name="Review"),
-        exclusive("merge"),
-        service_task("pay"),
-        end(),
-        ["check", flow("low"), "merge"],
-        process_id=process_id,
-    )
 
 
 def finish(scenario, **results):
