@@ -26,8 +26,14 @@ VARIABLES = {
     "FLOWPLANE_CONTEXTS_FILE": "Default: `flowctl/contexts.json` in the user's configuration folder.",
     "FLOWPLANE_SOURCE_USER": "For `flowctl import`: an administrator of the Camunda 7.",
     "FLOWPLANE_SOURCE_PASSWORD": "That user's password.",
-    "FLOWPLANE_SOURCE_TOKEN": "Instead of these two: a bearer token for the Camunda 7.",
-    "FLOWPLANE_SOURCE_CA_BUNDLE": "A PEM file with the Camunda 7's private certificate authority.",
+    "FLOWPLANE_SOURCE_TOKEN": "Instead of these two: a bearer token for the Camunda 7, which is not renewed.",
+    "FLOWPLANE_SOURCE_TOKEN_FILE": "Instead of that token: a file with one, which is read again when it has expired.",
+    "FLOWPLANE_SOURCE_TOKEN_URL": "Instead of that file: the token endpoint of a provider that the Camunda 7 trusts.",
+    "FLOWPLANE_SOURCE_CLIENT_ID": "A client at that provider, which may use the grant `client_credentials`.",
+    "FLOWPLANE_SOURCE_CLIENT_SECRET": "That client's secret.",
+    "FLOWPLANE_SOURCE_SCOPE": "The scopes to ask that provider for, if it needs any.",
+    "FLOWPLANE_SOURCE_AUDIENCE": "The audience to ask that provider for, if it needs one.",
+    "FLOWPLANE_SOURCE_CA_BUNDLE": "A PEM file with the certificate authorities of the Camunda 7 and its provider.",
 }
 
 

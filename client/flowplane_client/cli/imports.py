@@ -15,13 +15,14 @@ from flowplane_client.errors import Conflict, InvalidRequest
 from flowplane_client.files import read_text
 from flowplane_client.imports.application import Selection
 from flowplane_client.imports.handover import Handover, describe_next_step
-from flowplane_client.imports.report import Report, join_examples
+from flowplane_client.imports.report import Importance, Report, join_examples
 from flowplane_client.imports.source import Json, Source
 from flowplane_client.imports.target import Target
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _PROGRESS_SECONDS = 2
 _NUMBERS = re.compile(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?")
+_LABELS = {Importance.DECISIVE: "Important", Importance.NOTABLE: "Warning", Importance.MINOR: "Note"}
 _COUNTS = "staged=staged_count moved=moved_count returning=returning_count left=left_count"
 
 
@@ -112,9 +113,14 @@ def _describe_progress(target: Target) -> Json:
 
 
 def _format_report(report: Report) -> Iterator[str]:
-    for warning in report.warnings.values():
-        subjects = join_examples(warning["examples"], warning["count"])
-        yield from f"Warning: {subjects}: {warning['message']}".replace("\n", "\n  ").split("\n")
+    for group in report.group_warnings():
+        label = _LABELS[group[0]["importance"]]
+        shown = group if group[0]["importance"] is Importance.DECISIVE else group[:1]
+        for warning in shown:
+            subjects = join_examples(warning["examples"], warning["count"])
+            yield from f"{label}: {subjects}: {warning['message']}".replace("\n", "\n  ").split("\n")
+        if len(group) > len(shown):
+            yield f"  And {len(group) - len(shown):,} more of this kind with other names, which --json lists."
     for it in report.refused:
         names = ", ".join(filter(None, (it["business_key"], it["definition_id"])))
         yield f"Refused: {it['id']}{names and f' ({names})'}: {it['reason']}"
@@ -123,7 +129,8 @@ def _format_report(report: Report) -> Iterator[str]:
 
 
 def _conclude(handover: Handover, report: Report, summary: str, failure: str = "") -> None:
-    result = vars(report) | {"warnings": list(report.warnings.values())} | _describe_progress(handover.target)
+    warnings = [warning for group in report.group_warnings() for warning in group]
+    result = vars(report) | {"warnings": warnings} | _describe_progress(handover.target)
     output.print_result(result, [*_format_report(report), summary])
     if not report.is_clean:
         raise Conflict(failure, {"code": "import_refused"})

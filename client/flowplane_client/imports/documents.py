@@ -16,8 +16,8 @@ INSTANCES_AT_ONCE = 50
 _JAVA_FORMAT = "application/x-java-serialized-object"
 # In Java's format, this mark and a length precede the name of each class.
 _CLASS = re.compile(rb"(?=r\x00(.)([\w$.;\[\x80-\xff]+))", re.DOTALL)
-_JDK_CLASS = re.compile(rb"(\[+L)?java\.(util|lang|math)\.|\[+[A-Z]$")
-_COLLECTION = re.compile(r"java\.util\..*(List|Map|Set)")
+_JDK_CLASS = re.compile(rb"(\[+L)?java\.(util|lang|math|time)\.|\[+[A-Z]$")
+_COLLECTION = re.compile(r"java\.util\..*(List|Map|Set|Vector|Hashtable)|\[+Ljava\.lang\.Object;")
 # Each list with its filter for several instances, and its member in a document.
 _LISTS = (
     ("variable-instance", "processInstanceIdIn", "variables"),
@@ -154,11 +154,9 @@ class DocumentReader:
 
     def _add_json(self, variable: Json, path: str) -> None:
         """The bytes in `value` have the classes of the items, but only the source knows the order of hashed ones."""
-        try:
+        # The source cannot write every collection as JSON. The cluster then refuses those whose order it needs.
+        with suppress(InvalidRequest):
             response = self._source.send("GET", path, deserializeValue=True)
-        except InvalidRequest:
-            variable["errorMessage"] = "It cannot write it as JSON, as when a map has the key null."
-        else:
             variable.update(deserialized=response.content.decode(), errorMessage=response.json()["errorMessage"])
 
 
@@ -180,7 +178,7 @@ def _walk_sorted(activity: Json) -> Iterator[Json]:
 
 
 def _is_plain_collection(variable: Json) -> bool:
-    """Return whether a variable is a Java-serialized list or map without any of the application's own classes."""
+    """Return whether a variable is a Java-serialized collection without any of the application's own classes."""
     details = variable["valueInfo"] or {}
     if details.get("serializationDataFormat") != _JAVA_FORMAT or not variable["value"]:
         return False

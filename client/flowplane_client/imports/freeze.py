@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Self
 
 from flowplane_client.imports.application import Application
-from flowplane_client.imports.report import Report
+from flowplane_client.imports.report import Importance, Report
 from flowplane_client.imports.source import Json, join_path, split_into
 
 HOW_TO_ACTIVATE = "If no cluster runs its instances, activate each definition with its instances, as in Cockpit."
@@ -34,11 +34,11 @@ class EarlierSuspensions:
         )
         for definition_id in sorted(found.definitions):
             message = "This version is suspended. In the cluster it can be started, but its start timers stay off."
-            report.warn(message, definition_id)
+            report.warn(message, definition_id, Importance.DECISIVE)
         for it in _list_suspended(application, "job-definition"):
             if it["processDefinitionId"] not in found.definitions:
                 message = f"New jobs of “{it['activityId']}” are suspended, but will run in the cluster."
-                report.warn(message, it["processDefinitionId"])
+                report.warn(message, it["processDefinitionId"], Importance.DECISIVE)
         # The source activates a job together with its instance or definition, so an abort would let these run.
         for job in _list_suspended(application, "job"):
             kind = "instance" if job["processInstanceId"] else "definition"

@@ -20,7 +20,8 @@ from flowplane_client.imports.documents import DocumentReader
 from flowplane_client.imports.freeze import EarlierSuspensions
 from flowplane_client.imports.instances import InstanceSender
 from flowplane_client.imports.models import Models
-from flowplane_client.imports.report import Report, join_examples
+from flowplane_client.imports.remainder import warn_of_history
+from flowplane_client.imports.report import Importance, Report, join_examples
 from flowplane_client.imports.source import Json, Source, join_path, split_into
 from flowplane_client.imports.target import Target
 
@@ -77,6 +78,7 @@ class Handover:
         report = Report()
         application, earlier = self._begin(selection, report)
         left = set(self._check_roots(application, leave))
+        warn_of_history(application, report)
         models = Models(application, earlier)
         models.send(self.target, report, partial(self._show, "Checking deployments"), is_dry_run=True)
         sender = InstanceSender(application, self.target, DocumentReader(self._source, earlier.instances), models)
@@ -116,7 +118,8 @@ class Handover:
         named = set(self.target.list_ids("returning"))
         self._settle("Releasing instances", "commit_import", staged_count=report.instance_count, start_timers=timers)
         for instance_id in sorted(set(self.target.list_ids("returning")) - named):
-            report.warn(f"Somebody has cancelled the copy of {instance_id}, so it goes on in the source.", instance_id)
+            message = f"Somebody has cancelled the copy of {instance_id}, so it goes on in the source."
+            report.warn(message, instance_id, Importance.DECISIVE)
         self._return_trees(application, earlier)
         return report
 
@@ -188,11 +191,12 @@ class Handover:
         report = Report()
         if self.target.phase == "aborted":
             self._settle("Discarding copies", "abort_import")
-            report.warn("Its definitions and instances may still be suspended.", self._source.url)
+            report.warn("Its definitions and instances may still be suspended.", self._source.url, Importance.DECISIVE)
         else:
             self._settle("Releasing instances", "finish_import")
             for instance_id in self.target.list_ids("returning"):
-                report.warn(f"Activate the instance {instance_id}, which is not in the cluster.", self._source.url)
+                message = f"Activate the instance {instance_id}, which is not in the cluster."
+                report.warn(message, self._source.url, Importance.DECISIVE)
         self._close()
         return report
 

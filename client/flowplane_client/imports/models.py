@@ -18,11 +18,17 @@ from flowplane_client.errors import InvalidRequest
 from flowplane_client.imports.application import Application
 from flowplane_client.imports.forms import COMPUTED, FormNumbers
 from flowplane_client.imports.freeze import HOW_TO_ACTIVATE, EarlierSuspensions
-from flowplane_client.imports.report import Report
+from flowplane_client.imports.remainder import warn_of_other_processes
+from flowplane_client.imports.report import Importance, Report
 from flowplane_client.imports.source import Json, join_path
 from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target
 
 _MISSING = "The cluster has refused or deleted it during this import. Abort, and import again."
+# By the codes of a model's warnings, which an engine before 1.10.0 does not send.
+_IMPORTANCES = {
+    **dict.fromkeys(("RUNS_DIFFERENTLY", "MISSING_MODEL", "MISSING_VALUE", "MORE_WARNINGS"), Importance.DECISIVE),
+    "IGNORED_SETTING": Importance.MINOR,
+}
 
 
 class Models:
@@ -81,7 +87,8 @@ class Models:
                     self._displaced.update(ids)
                 self._forms.note_bindings(ids, file["calls"])
                 for message in file["warnings"]:
-                    report.warn(message, file["name"])
+                    code = file.get("warning_codes", {}).get(message)
+                    report.warn(message, file["name"], _IMPORTANCES.get(code, Importance.NOTABLE))
                 calls.update(file["calls"])
                 if latest.intersection(ids):
                     calls_of_latest.update(file["calls"])
@@ -91,7 +98,7 @@ class Models:
         report.version_count = sum(map(len, self._versions.values())) - len(refusals)
         self._report_refusals(refusals, calls, calls_of_latest, report)
         if is_dry_run:
-            self._warn_of_shared_events(event_names, report)
+            warn_of_other_processes(self._application, event_names, report)
             self._check_selection(known, report)
             self._check_forms(target, outcomes, report)
         return chosen
@@ -192,7 +199,7 @@ class Models:
             if (deployment_id, name) in self._others and not self._is_model(resource):
                 continue
             if ".cmmn" in name:
-                report.warn("A cluster runs no CMMN, so its cases stay in the source.", name)
+                report.warn("A cluster runs no CMMN, so its cases stay in the source.", name, Importance.DECISIVE)
             file = self._read_file(resource)
             size = len(file["content_base64"]) * 3 // 4
             if size <= room:
@@ -242,7 +249,7 @@ class Models:
                     report.problems.append(f"{subject}: {refusals[row['id']]}")
                 elif may_be_selected:
                     message = "This version is left out, so the processes that are bound to it will get incidents."
-                    report.warn(f"{message} {refusals[row['id']]}", row["id"])
+                    report.warn(f"{message} {refusals[row['id']]}", row["id"], Importance.DECISIVE)
                 else:
                     report.warn(f"This version is left out. {refusals[row['id']]}", row["id"])
         for key in sorted({it["key"] for it in application.other_processes.values() if application.is_of_tenant(it)}):
@@ -256,19 +263,6 @@ class Models:
         if processes and processes <= self._earlier.definitions and known.isdisjoint(processes):
             cause = "The whole application is suspended, perhaps by an import that this cluster does not know"
             report.problems.append(f"{cause}. {HOW_TO_ACTIVATE}")
-
-    def _warn_of_shared_events(self, names: set[str], report: Report) -> None:
-        latest = {
-            (it["tenantId"], it["key"]): it
-            for it in sorted(self._application.other_processes.values(), key=lambda it: it["version"])
-        }
-        for other in latest.values() if names else ():
-            xml = self._source.read(join_path("process-definition", other["id"], "xml"))["bpmn20Xml"]
-            for name in sorted(it for it in names if f'name="{it}"' in xml):
-                message = (
-                    f"It stays in the source, and may use “{name}” too. No message or signal reaches both engines."
-                )
-                report.warn(message, other["id"] + (f" of the tenant {other['tenantId']}" if other["tenantId"] else ""))
 
 
 def _describe_latest(form_id: str, *, becomes_latest: bool) -> str:

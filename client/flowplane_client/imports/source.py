@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from itertools import count, islice
+from functools import partial
+from itertools import islice
 from typing import Any, TypeVar
 from urllib.parse import quote, urlsplit
 
@@ -13,6 +15,7 @@ import requests
 
 from flowplane_client import errors
 from flowplane_client.environment import read_variable
+from flowplane_client.imports.tokens import find_token
 
 Json = dict[str, Any]
 _T = TypeVar("_T")
@@ -24,6 +27,8 @@ _PARALLEL_REQUESTS = 4
 _READ_SECONDS = 120
 # The source suspends all instances of a definition in one transaction.
 _CHANGE_SECONDS = 1800
+# The refusal of a source with `queryMaxResultsLimit`.
+_PAGE_LIMIT = re.compile(r"Max results limit of ([1-9][0-9]{0,8}) exceeded")
 _SIGN_IN = "Set FLOWPLANE_SOURCE_USER and FLOWPLANE_SOURCE_PASSWORD, or FLOWPLANE_SOURCE_TOKEN, for an administrator."
 
 
@@ -43,9 +48,11 @@ class Source:
     """One engine. Its credentials come from the environment, and go to no other address."""
 
     def __init__(self, url: str, tell: Callable[[str], None] = lambda _: None) -> None:
-        """`tell` gets a line for each request that times out."""
+        """`tell` gets a line for each request that times out, and for each wait for a token."""
         self.url = _clean_url(url)
         self._tell = tell
+        self._page_rows = PAGE_ROWS
+        self._token = find_token(tell)
         self._pool = ThreadPoolExecutor(_PARALLEL_REQUESTS)
         self._session = session = requests.Session()
         # Reading the environment for each request would double its cost.
@@ -54,18 +61,15 @@ class Source:
         session.proxies = dict(settings["proxies"])
         session.verify = read_variable("FLOWPLANE_SOURCE_CA_BUNDLE") or settings["verify"]
         self._sign_in_advice = _SIGN_IN
-        if token := read_variable("FLOWPLANE_SOURCE_TOKEN"):
-            if not token.isascii() or not token.isprintable():
-                raise errors.InvalidRequest("FLOWPLANE_SOURCE_TOKEN has a special character. Copy it again.")
-            session.headers["Authorization"] = f"Bearer {token}"
-            self._sign_in_advice = "It has refused FLOWPLANE_SOURCE_TOKEN, which may be wrong or expired."
-        elif user := read_variable("FLOWPLANE_SOURCE_USER"):
+        if not self._token and (user := read_variable("FLOWPLANE_SOURCE_USER")):
             password = read_variable("FLOWPLANE_SOURCE_PASSWORD")
             session.auth = requests.auth.HTTPBasicAuth(user.encode(), password.encode())
             self._sign_in_advice = f"It has refused the login of “{user}”. Check it and FLOWPLANE_SOURCE_PASSWORD."
 
     def close(self) -> None:
         """Drop the requests that have not begun, and wait for the others."""
+        if self._token:
+            self._token.close()
         self._pool.shutdown(cancel_futures=True)
         self._session.close()
 
@@ -82,13 +86,23 @@ class Source:
 
     def list_rows(self, path: str, body: Json | None = None, **query: Any) -> Iterator[Json]:
         """Yield a list's rows. Camunda 7 sorts them by their ids."""
-        for first in count(0, PAGE_ROWS):
-            page = self.read(path, body, **query, firstResult=first, maxResults=PAGE_ROWS)
+        first = 0
+        while True:
+            size = self._page_rows
+            try:
+                page = self.read(path, body, **query, firstResult=first, maxResults=size)
+            except errors.FlowplaneError as error:
+                limit = _PAGE_LIMIT.search(str(error))
+                if not limit or int(limit[1]) >= size:
+                    raise
+                self._page_rows = int(limit[1])
+                continue
             if not isinstance(page, list):
                 raise errors.InvalidRequest(f"{self.url}/{path} is no list. Check the source's address.")
             yield from page
-            if len(page) < PAGE_ROWS:
+            if len(page) < size:
                 return
+            first += size
 
     def find_instances(self, ids: list[str], **conditions: Any) -> list[Json]:
         """Return those of some process instances that run. An empty filter would match all."""
@@ -102,9 +116,7 @@ class Source:
         for attempt in range(_ATTEMPTS):
             time.sleep(attempt)
             try:
-                response = self._session.request(
-                    method, f"{self.url}/{path}", json=body, params=parameters, timeout=timeout, allow_redirects=False
-                )
+                response = self._request(method, path, json=body, params=parameters, timeout=timeout)
             except requests.exceptions.SSLError as failure:
                 advice = "For a private authority, set FLOWPLANE_SOURCE_CA_BUNDLE. Without TLS, write http://."
                 error = errors.Unavailable(f"TLS to the source failed: {failure}. {advice}")
@@ -115,11 +127,29 @@ class Source:
             else:
                 if response.status_code < 300:
                     return response
-                error = _describe_refusal(response, f"{method} {self.url}/{path}", self._sign_in_advice)
+                advice = self._token.explain_refusal() if self._token else self._sign_in_advice
+                error = _describe_refusal(response, f"{method} {self.url}/{path}", advice)
                 # A change that has met a running job gets 500.
                 if response.status_code < 500 and response.status_code != 429:
                     break
         raise error
+
+    def _request(self, method: str, path: str, **options: Any) -> requests.Response:
+        """A request that got 401 had no effect, so it is sent again if there is another token."""
+        send = partial(self._session.request, method, f"{self.url}/{path}", allow_redirects=False, **options)
+        if self._token is None:
+            return send()
+        token = self._token.get()
+        for _ in range(_ATTEMPTS):
+            response = send(headers={"Authorization": f"Bearer {token}"})
+            if response.status_code != 401:
+                self._token.was_accepted |= response.status_code < 300
+                break
+            refused = token
+            token = self._token.get(refused)
+            if token == refused:
+                break
+        return response
 
 
 def _clean_url(text: str) -> str:

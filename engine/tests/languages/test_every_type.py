@@ -19,6 +19,19 @@ from tests.languages.values import EXTREME_JSON, FORMULAS
 FEEL_VALUES = {text: Expression(f"={text}").evaluate(Context({}, NOW_MS)) for text in FORMULAS}
 FEEL_VALUES |= {text: decode_json(f'{{"a": {text}}}'.encode())["a"] for text in EXTREME_JSON}
 JUEL_VALUES = MemoryHost().outer | {text: Stored(text.encode()) for text in EXTREME_JSON}
+OBJECTS = {
+    "java.math.BigDecimal": ("1.50", "0E-1999", "9E+1999", "1E+999999999999", '"7"'),
+    "java.math.BigInteger": ("0", "9" * 3000),
+    "java.lang.Float": ("0.1", "1e300"),
+    "java.util.UUID": ('"f81d4fae-7dec-11d0-a765-00a0c91e6bf6"', '"7"'),
+    "java.time.LocalDate": ('"9999-12-31"', "[2027, 2, 30]"),
+    "java.time.LocalTime": ("[10, 0]",),
+    "java.time.ZonedDateTime": ('"0001-01-01T00:00+18:00[Asia/Tokyo]"', '"2027-01-31T10:00Z[No/Where]"'),
+    "java.time.Duration": ("-9223372036854775807.5",),
+    "java.time.DayOfWeek": ('"MONDAY"',),
+    "[F": ("[0.5, [0.5]]",),
+}
+JUEL_VALUES |= {f"{it[:20]} {name}": Stored(it.encode(), f"Object:{name}") for name in OBJECTS for it in OBJECTS[name]}
 HOST = MemoryHost()
 OPERATORS = ["+", "-", "*", "/", "!=", "<", ">=", "and", "or"]
 

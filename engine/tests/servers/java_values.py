@@ -12,6 +12,7 @@ JAVA_FORMAT = "application/x-java-serialized-object"
 _PROGRAM = """
 import java.io.*;
 import java.math.*;
+import java.time.*;
 import java.util.*;
 import java.util.concurrent.*;
 
@@ -62,6 +63,11 @@ def serialize(expressions):
         }
         for name, value in map(str.split, result.stdout.splitlines())
     ]
+
+
+def serialize_all(sources):
+    """Return variables by their names, from Java expressions by the same names."""
+    return dict(zip(sources, serialize(sources.values()), strict=True))
 
 
 def deserialize(api, variable):

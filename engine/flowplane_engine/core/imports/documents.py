@@ -151,8 +151,9 @@ class Variable(_Row):
     """A variable.
 
     Attributes:
-        deserialized: for a Java collection, the whole response that has it as JSON. The importer adds this.
-        refusal: why that collection cannot move. `convert_collections` adds this.
+        deserialized: for a Java collection, the whole response that has it as JSON. The importer adds this, and
+            `convert_variables` puts each converted value here.
+        refusal: why an Object cannot move. `convert_variables` adds this.
     """
 
     name: str

@@ -17,7 +17,7 @@ _EXTERNALIZABLE: Final = 0x04
 # Each level takes a few of Python's frames.
 _MAX_DEPTH: Final = 120
 _MAX_SUPERCLASSES: Final = 10
-_PRIMITIVES: Final = {code: struct.Struct(f">{it}") for code, it in zip("BCDFIJSZ", "bHdfiqh?", strict=True)}
+PRIMITIVE_LAYOUTS: Final = {code: struct.Struct(f">{it}") for code, it in zip("BCDFIJSZ", "bHdfiqh?", strict=True)}
 _BYTE: Final = struct.Struct(">B")
 _SHORT: Final = struct.Struct(">H")
 _INT: Final = struct.Struct(">I")
@@ -159,7 +159,7 @@ class _Reader:
         _serial_version = self._unpack(_LONG)
         level = _Level(self._unpack(_BYTE), [])
         for _ in range(self._unpack(_SHORT)):
-            layout = _PRIMITIVES.get(chr(self._unpack(_BYTE)))
+            layout = PRIMITIVE_LAYOUTS.get(chr(self._unpack(_BYTE)))
             level.fields.append((self._read_text(), layout))
             if layout is None:
                 _declared_class = self._read_value(depth)
@@ -193,7 +193,7 @@ class _Reader:
     def _read_array(self, depth: int) -> JavaObject:
         array = self._remember(JavaObject(self._read_class(depth).name))
         length = self._unpack(_INT)
-        if layout := _PRIMITIVES.get(array.class_name[1:]):
+        if layout := PRIMITIVE_LAYOUTS.get(array.class_name[1:]):
             array.data += self._take(length * layout.size)
         else:
             array.objects = [self._read_value(depth) for _ in range(length)]

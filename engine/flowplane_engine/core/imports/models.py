@@ -75,6 +75,7 @@ class FileOutcome(msgspec.Struct):
     name: str
     refusal: str = ""
     warnings: list[str] = []
+    warning_codes: dict[str, str] = {}
     calls: list[str] = []
     event_names: list[str] = []
     is_known: bool = False
@@ -230,6 +231,7 @@ class ImportedModels(Deployments):
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
         outcome.warnings += [warning.message for warning in model.warnings]
+        outcome.warning_codes |= {warning.message: warning.code.value for warning in model.warnings}
         if isinstance(model, Form) and version.form_version:
             latest = self._state.resources.latest_forms.get(model.id)
             outcome.is_number_taken = forms.is_number_taken(self._state, model, version.form_version, version.known_key)

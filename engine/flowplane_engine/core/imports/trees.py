@@ -13,7 +13,7 @@ from flowplane_engine.core.flow.juel_steps import JuelStep
 from flowplane_engine.core.imports import documents as rows
 from flowplane_engine.core.imports.compensation import CompletedActivities
 from flowplane_engine.core.imports.documents import CannotMove, read_time
-from flowplane_engine.core.imports.java_collections import list_changes
+from flowplane_engine.core.imports.java_variables import list_changes
 from flowplane_engine.core.imports.joins import find_arrived_flows
 from flowplane_engine.core.imports.outline import Outline, Token
 from flowplane_engine.core.imports.tasks import list_losses, restore_external_task, restore_user_task

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from flowplane_engine.languages.dmn.camunda7_objects import keep_texts
 from flowplane_engine.languages.dmn.camunda7_values import read_stored
 from flowplane_engine.languages.feel import Context, UnaryTests
 from flowplane_engine.languages.feel.context import Scope
@@ -65,10 +66,16 @@ class JuelCondition(UnaryTests):
 
 
 class JuelFormula(JuelExpression):
-    """JUEL in an input, an output or a literal expression."""
+    """JUEL in an input, an output or a literal expression. `type_ref` is the type of its column or variable."""
 
-    __slots__ = ()
+    __slots__ = ("type_ref",)
+
+    def __init__(self, text: str, type_ref: str = "") -> None:
+        super().__init__(text)
+        self.type_ref = type_ref
 
     def evaluate(self, context: Context, *expected: str) -> Any:
         """See `JuelExpression`. Its Dates are those that FEEL gets from a variable."""
-        return super().evaluate(context, *expected) if expected else read_stored(self.evaluate_stored(context))
+        if expected:
+            return super().evaluate(context, *expected)
+        return read_stored(keep_texts(self.evaluate_stored(context), self.type_ref, context))

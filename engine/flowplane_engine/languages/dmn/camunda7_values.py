@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.bpmn.assignments import read_time
+from flowplane_engine.languages.dmn.camunda7_objects import read_objects
 from flowplane_engine.languages.feel import Context, as_text, decode_json, encode_json, parse_temporal, type_name
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import read_iso
@@ -38,6 +39,7 @@ def read_stored(stored: Stored) -> Any:
 
 
 def _apply_type(value: Any, stored_type: str) -> Any:
+    value = read_objects(value, stored_type)
     if stored_type == "Date":
         return _find_dates(value, _DATE)
     return _find_dates(value, read_object_type(stored_type)) if _DATE.name in stored_type else value

@@ -10,7 +10,7 @@ from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.problems import Problems, shorten
 from flowplane_engine.languages.bpmn.reading.source import MARKED_NAMES, MAX_EXPRESSION_LENGTH, NULL, RECENT_FEEL
 from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
-from flowplane_engine.languages.dmn.camunda7_cells import FeelCondition, JuelCondition
+from flowplane_engine.languages.dmn.camunda7_cells import FeelCondition, JuelCondition, JuelFormula
 from flowplane_engine.languages.dmn.model import (
     Aggregation,
     BoxedContext,
@@ -162,7 +162,8 @@ class LogicReader:
             self.file.recent_feature = RECENT_LOGIC
         inputs = [self._read_input(column) for column in children_of(table, "input")]
         outputs = [self._read_output(column, is_ranked) for column in children_of(table, "output")]
-        rules = [self._read_rule(row, number) for number, row in enumerate(children_of(table, "rule"), 1)]
+        types = tuple(output.type_ref for output in outputs)
+        rules = [self._read_rule(row, number, types) for number, row in enumerate(children_of(table, "rule"), 1)]
         names = {output.name for output in outputs} - {""}
         if not outputs:
             self.report("has no output column")
@@ -189,6 +190,8 @@ class LogicReader:
         found = [self._read_expression(it, "an input expression") for it in children_of(column, "inputExpression")]
         expression = found[0] if found else Expression("=null")
         type_ref = self.read_type(children_of(column, "inputExpression"))
+        if isinstance(expression, JuelFormula):
+            expression.type_ref = type_ref
         variable = ""
         if self.file.is_camunda7:
             variable = read_setting(column, "inputVariable") or "cellInput"
@@ -225,7 +228,7 @@ class LogicReader:
             self.read_type([column]),
         )
 
-    def _read_rule(self, row: XmlElement, number: int) -> Rule:
+    def _read_rule(self, row: XmlElement, number: int, types: tuple[str, ...]) -> Rule:
         purpose = f"a cell in rule {number}"
         conditions, results, namespace = [], [], row.tag.removesuffix("rule")
         for cell in row:
@@ -233,7 +236,9 @@ class LogicReader:
                 conditions.append(self._read_condition(cell, purpose))
             elif cell.tag == f"{namespace}outputEntry":
                 results.append(self._read_formula(cell, purpose))
-        rule = Rule(document.attribute(row, "id"), number, conditions, results, self.functions, self.file.is_camunda7)
+        rule = Rule(
+            document.attribute(row, "id"), number, conditions, results, self.functions, self.file.is_camunda7, types
+        )
         if self.is_new:
             self._check_cells(rule, purpose)
         return rule

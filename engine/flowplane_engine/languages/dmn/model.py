@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
+from itertools import chain, repeat
 from typing import TYPE_CHECKING, TypeAlias
 
 from flowplane_engine.languages.dmn.camunda7_cells import JuelFormula
@@ -16,11 +17,11 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.feel import UnaryTests
 
 
-def compile_formula(text: str, functions: frozenset[str], *, is_camunda7: bool) -> Expression:
+def compile_formula(text: str, functions: frozenset[str], *, is_camunda7: bool, type_ref: str = "") -> Expression:
     """Return the expression of a cell, which is FEEL after "=", and otherwise JUEL."""
     if text.startswith("="):
         return Expression(text, functions, is_lenient=is_camunda7)
-    return JuelFormula(text)
+    return JuelFormula(text, type_ref)
 
 
 class HitPolicy(StrEnum):
@@ -78,11 +79,13 @@ class Rule:
     result_texts: list[str]
     functions: frozenset[str]
     is_camunda7: bool = False
+    result_types: tuple[str, ...] = ()
 
     @cached_property
     def results(self) -> list[Expression]:
         """The cells of the output columns, compiled at their first use."""
-        return [compile_formula(text, self.functions, is_camunda7=self.is_camunda7) for text in self.result_texts]
+        cells = zip(self.result_texts, chain(self.result_types, repeat("")), strict=False)
+        return [compile_formula(text, self.functions, is_camunda7=self.is_camunda7, type_ref=it) for text, it in cells]
 
 
 @dataclass(frozen=True)

@@ -18,6 +18,7 @@ from flowplane_engine.languages.bpmn.dialects import (
 from flowplane_engine.languages.bpmn.missing_values import list_missing_names
 from flowplane_engine.languages.bpmn.problems import Problems, name_kind, quote_name, shorten
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode, Warnings
+from flowplane_engine.languages.dmn.camunda7_cells import JuelFormula
 from flowplane_engine.languages.dmn.logic_reader import (
     BOXES,
     RANKING_POLICIES,
@@ -170,6 +171,8 @@ class _Reader:
         if self._file.is_camunda7:
             decision.version_tag = read_setting(element, "versionTag")
             decision.type_ref = reader.read_type(children_of(element, "variable"))
+            if isinstance(logic, JuelFormula):
+                logic.type_ref = decision.type_ref
             _check_camunda7_settings(element, reader)
         return decision
 

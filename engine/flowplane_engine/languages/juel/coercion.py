@@ -4,15 +4,28 @@ from __future__ import annotations
 
 import math
 import re
+from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
 from typing import Any, Final
+from uuid import UUID
 
 import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import format_moment, write_iso
-from flowplane_engine.languages.juel.values import Date, Json, fits, is_number, is_whole, name_type, wrap
+from flowplane_engine.languages.juel.values import (
+    Date,
+    Float,
+    Json,
+    fits,
+    is_number,
+    is_whole,
+    make_float,
+    name_type,
+    wrap,
+)
 
 # Java's `trim` removes every character up to the space.
 BLANKS: Final = "".join(map(chr, range(33)))
@@ -47,11 +60,11 @@ def to_boolean(value: Any) -> bool:
 
 def to_whole(value: Any, bits: int = 64) -> int:
     """Convert to a Long, or with 32 bits to an Integer."""
-    if is_whole(value) and fits(value, 64):
-        return wrap(value, bits)
+    if is_whole(value) or type(value) is Decimal:
+        return wrap(int(value), bits)
     if value is None or value == "":
         return 0
-    if type(value) is float:
+    if type(value) in (float, Float):
         if math.isnan(value):
             return 0
         half = 1 << bits - 1
@@ -83,10 +96,14 @@ def _write(value: Any, context: Context) -> str:
     match value:
         case None | bool():
             text = msgspec.json.encode(value).decode()
-        case str() | int():
+        case str() | int() | Decimal() | UUID():
             text = str(value)
         case float():
             text = write_double(value)
+        case JavaTime():
+            text = write_time(value)
+        case Constant():
+            text = value.text
         case list():
             text = "[" + ", ".join([_write(item, context) for item in value]) + "]"
         case dict():
@@ -104,17 +121,22 @@ def _write(value: Any, context: Context) -> str:
 
 
 def _write_json(value: Any, context: Context) -> str:
-    def rewrite(number: str) -> msgspec.Raw:
-        context.spend(1)
-        return msgspec.Raw(write_double(float(number)))
+    return msgspec.json.encode(_write_fractions(value, context)).decode()
 
-    # The encoder has no hook for the format of its numbers, but the decoder has one.
-    rewritten = msgspec.json.Decoder(float_hook=rewrite).decode(msgspec.json.encode(value))
-    return msgspec.json.encode(rewritten).decode()
+
+def _write_fractions(value: Any, context: Context) -> Any:
+    """The encoder has no hook for the format of its numbers."""
+    if type(value) is list:
+        return [_write_fractions(item, context) for item in value]
+    if type(value) is dict:
+        return {key: _write_fractions(item, context) for key, item in value.items()}
+    return msgspec.Raw(_write(value, context)) if isinstance(value, float | Decimal) else value
 
 
 def write_double(number: float) -> str:
-    """Write a Double as Java does, such as 1.0E7."""
+    """Write a Double or a Float as Java does, such as 1.0E7."""
+    if type(number) is Float:
+        number = _shorten_float(number)
     if not math.isfinite(number):
         return str(Decimal(number))
     if number == 0 or 1e-3 <= abs(number) < 1e7:
@@ -123,6 +145,16 @@ def write_double(number: float) -> str:
     digits = "".join(map(str, exact.as_tuple().digits)).rstrip("0")
     sign = "-" if number < 0 else ""
     return f"{sign}{digits[0]}.{digits[1:] or '0'}E{exact.adjusted()}"
+
+
+def _shorten_float(number: Float) -> float:
+    """Return the Double with the fewest digits that identify a Float. Java writes at least two."""
+    for places in range(1, 8):
+        shorter = float(f"{number:.{places}e}")
+        with suppress(OverflowError):
+            if make_float(shorter) == number:
+                return shorter
+    return float(f"{number:.8e}")
 
 
 def to_units(text: str, context: Context) -> str:

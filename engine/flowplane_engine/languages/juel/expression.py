@@ -14,7 +14,7 @@ from flowplane_engine.languages.juel.evaluation import MissingVariable, evaluate
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.inspection import Inspection
 from flowplane_engine.languages.juel.parser import parse
-from flowplane_engine.languages.juel.stored import Stored, store, to_feel, type_of
+from flowplane_engine.languages.juel.stored import UNWRAPPED_TYPES, Stored, store, to_feel, type_of
 from flowplane_engine.languages.juel.syntax import JuelSyntaxError, Kind, Node
 
 _T = TypeVar("_T")
@@ -89,7 +89,7 @@ class JuelExpression(Expression):
         if self.variable is not None:
             # A copy keeps every digit, also of a number that no Double can hold.
             stored = Run(context, self._owners).find(self.variable)
-            if stored is not None and stored.json != b"null":
+            if stored is not None and stored.json != b"null" and stored.type not in UNWRAPPED_TYPES:
                 context.spend(1, len(stored.json))
                 return Stored(stored.json, stored.type or type_of(stored.json))
         return self._evaluate(context, store)

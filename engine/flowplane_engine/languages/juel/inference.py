@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, MAX_DEPTH, ObjectType, read_object_type
-from flowplane_engine.languages.juel.values import TypedList, TypedMap, name_type
+from flowplane_engine.languages.juel.values import TypedArray, TypedList, TypedMap, name_type
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -17,7 +17,7 @@ _USUAL_CLASSES: Final = {
     "Set": "java.util.LinkedHashSet",
     "Map": "java.util.LinkedHashMap",
 }
-_EVIDENT: Final = frozenset({"String", "Boolean", "Integer", "Double", "BigInteger"})
+_EVIDENT: Final = frozenset({"String", "Boolean", "Integer", "Double"})
 
 
 def infer_type(value: list[Any] | dict[Any, Any], context: Context) -> ObjectType:
@@ -37,6 +37,8 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
     if len(kinds) != 1:
         return ANY if kinds <= _EVIDENT else None
     kind = kinds.pop()
+    if kind.startswith("["):
+        return _infer_array(ObjectType(kind), present, context, depth + 1)
     if kind not in _USUAL_CLASSES:
         return ObjectType(CLASSES[kind]) if kind in CLASSES else ANY
     names = {_read_class(it).name for it in present} - {ANY.name}
@@ -51,6 +53,15 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
         return ObjectType(name, (*keys, item))
     members = _infer_members(present, context, depth + 1)
     return None if members is None else ObjectType(name, (*keys, ANY), members)
+
+
+def _infer_array(array: ObjectType, values: list[Any], context: Context, depth: int) -> ObjectType | None:
+    if array.item.name in CLASSES.values():
+        return array
+    members = _infer_members(values, context, depth)
+    if members is None:
+        return None
+    return ObjectType(array.name, (), {key: it for key, it in members.items() if it != array.item})
 
 
 def _infer_members(collections: list[Any], context: Context, depth: int) -> dict[str, ObjectType] | None:
@@ -78,4 +89,7 @@ def _read_class(value: Any) -> ObjectType:
 
 
 def _name_kind(value: Any) -> str:
-    return "Set" if _read_class(value).is_set else name_type(value)
+    known = _read_class(value)
+    if type(value) is TypedArray:
+        return known.name
+    return "Set" if known.is_set else name_type(value)

@@ -10,6 +10,7 @@ from flowplane_engine.languages.feel.compiler import MAX_HEIGHT
 from flowplane_engine.languages.juel.methods import FUNCTIONS, METHODS, find_getter
 from flowplane_engine.languages.juel.methods.spin import read_path
 from flowplane_engine.languages.juel.moments import EPOCH, format_moment
+from flowplane_engine.languages.juel.object_types import VALUE_CLASSES
 from flowplane_engine.languages.juel.syntax import JuelSyntaxError, Kind, Node
 
 _WAY_OUT: Final = "Let a worker do this in an external task, and return the result as a variable"
@@ -100,6 +101,9 @@ class Inspection:
         if receiver.kind is Kind.NAME:
             # No variable has these types.
             owners -= {"DateTime", "JsonQuery"}
+        if not arguments and _name_property(node.value):
+            # A call such as `order.getId()` is far more often one of the application's classes.
+            owners -= VALUE_CLASSES.keys()
         if owners:
             if arguments and arguments[0].kind is Kind.LITERAL:
                 self._check_literal(node.value, str(arguments[0].value))

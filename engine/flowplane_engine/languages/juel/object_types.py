@@ -14,21 +14,37 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.languages.juel.java_times import CONSTANT_KINDS, TIME_KINDS
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
 OBJECT: Final = "Object:"
+# The single values that have no type of their own in Camunda 7, and so are Objects.
+VALUE_CLASSES: Final = {
+    "Float": "java.lang.Float",
+    "BigDecimal": "java.math.BigDecimal",
+    "BigInteger": "java.math.BigInteger",
+    "UUID": "java.util.UUID",
+    **{name: f"java.time.{name}" for name in (*TIME_KINDS, *CONSTANT_KINDS)},
+}
 # The classes of single values, by the names that variables have for them.
 CLASSES: Final = {
     **{name: f"java.lang.{name}" for name in ("String", "Boolean", "Short", "Integer", "Long", "Double")},
     "Date": "java.util.Date",
+    **VALUE_CLASSES,
 }
+# Java names an array's class by a bracket, and then one of these letters or `Lclass;`.
+PRIMITIVES: Final = {"Z": "Boolean", "S": "Short", "I": "Integer", "J": "Long", "F": "Float", "D": "Double"}
 MAX_DEPTH: Final = 32
 
-_NOT_EVIDENT: Final = {CLASSES[name]: name for name in ("Short", "Long", "Double", "Date")}
+_NOT_EVIDENT: Final = {
+    **{CLASSES[name]: name for name in ("Short", "Long", "Double", "Date")},
+    **{class_name: OBJECT + class_name for class_name in VALUE_CLASSES.values()},
+}
 _MAP: Final = re.compile(r"java\.util\.[\w.$]*(Map|Hashtable)")
 _SET: Final = re.compile(r"java\.util\.[\w.$]*Set")
-_TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|[\w.$]+|\S')
+_TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\[{0,32}[\w.$]+;?|\S')
 
 
 @dataclass(frozen=True)
@@ -45,6 +61,11 @@ class ObjectType:
         return _SET.fullmatch(self.name) is not None
 
     @cached_property
+    def is_array(self) -> bool:
+        """Whether its name has the class of its items."""
+        return self.name.startswith("[")
+
+    @cached_property
     def key_type(self) -> str:
         """The type of a map's keys if they are whole numbers, and otherwise ""."""
         if _MAP.fullmatch(self.name) and self.arguments:
@@ -54,6 +75,11 @@ class ObjectType:
     @cached_property
     def item(self) -> ObjectType:
         """The class of all items that are not among the `members`."""
+        if self.is_array:
+            name = self.name[1:]
+            if name in PRIMITIVES:
+                return ObjectType(CLASSES[PRIMITIVES[name]])
+            return ObjectType(name[1:-1] if name.startswith("L") else name)
         # The arguments of an application's generic class say nothing about its properties.
         is_collection = self.name.startswith("java.util.") or len(self.arguments) == 1
         return self.arguments[-1] if self.arguments and is_collection else ANY
@@ -61,14 +87,15 @@ class ObjectType:
     @cached_property
     def has_evident_items(self) -> bool:
         """Whether the JSON of its keys and items tells all that an expression can observe of them."""
-        return not self.key_type and not self.members and not (self.arguments and self.item.stored_type)
+        names_items = self.arguments or self.is_array
+        return not self.key_type and not self.members and not (names_items and self.item.stored_type)
 
     @cached_property
     def stored_type(self) -> str:
         """The type that a variable needs for such a value, or "" if its JSON decides."""
         if self.name in _NOT_EVIDENT:
             return _NOT_EVIDENT[self.name]
-        return "" if self.has_evident_items and not self.is_set else OBJECT + self.write()
+        return "" if self.has_evident_items and not self.is_set and not self.is_array else OBJECT + self.write()
 
     def find_item(self, key: str | int) -> ObjectType:
         """Return the class of the item with a key or a position."""

@@ -5,11 +5,35 @@ from __future__ import annotations
 import math
 import operator
 from datetime import datetime
+from decimal import Decimal
 from typing import Any, Final
+from uuid import UUID
 
 from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.juel.big_numbers import (
+    compute_big_integers,
+    compute_decimals,
+    to_big_integer,
+    to_decimal,
+)
 from flowplane_engine.languages.juel.coercion import spend_on_texts, to_boolean, to_double, to_text, to_units, to_whole
-from flowplane_engine.languages.juel.values import Date, Long, Short, TypedSet, has_key, is_whole, name_type, wrap
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime
+from flowplane_engine.languages.juel.values import (
+    BigInteger,
+    Date,
+    Float,
+    Long,
+    Short,
+    TypedArray,
+    TypedSet,
+    has_key,
+    is_big_integer,
+    is_whole,
+    make_decimal,
+    name_type,
+    split_uuid,
+    wrap,
+)
 
 _ARITHMETIC: Final = {"+": operator.add, "-": operator.sub, "*": operator.mul}
 
@@ -19,8 +43,17 @@ def apply_unary(sign: str, value: Any, context: Context) -> Any:
     if sign == "!":
         return not to_boolean(value)
     if sign == "empty":
+        # JUEL sees no items in an array of a primitive type, and never calls it empty.
+        if type(value) is TypedArray and len(value.stored_type) == len("Object:[I"):
+            return False
         return value is None or (isinstance(value, str | list | dict) and not value)
     spend_on_texts(context, value)
+    if type(value) is Decimal:
+        return make_decimal(value.copy_negate())
+    if is_big_integer(value):
+        return BigInteger(-value)
+    if type(value) is Float:
+        return Float(-value)
     if _is_fraction(value):
         return -to_double(value)
     if type(value) is Short:
@@ -39,10 +72,17 @@ def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
         return _compare(sign, left, right, context)
     if left is None and right is None:
         return Long(0)
+    has_decimal = Decimal in (type(left), type(right))
+    has_big_integer = is_big_integer(left) or is_big_integer(right)
+    has_fraction = _is_fraction(left) or _is_fraction(right)
+    if sign != "%" and (has_decimal or (has_big_integer and (has_fraction or sign == "/"))):
+        return compute_decimals(sign, to_decimal(left, context), to_decimal(right, context))
     if sign == "/":
         return _divide(to_double(left), to_double(right))
-    if _is_fraction(left) or _is_fraction(right):
+    if has_fraction or has_decimal:
         return _compute_doubles(sign, to_double(left), to_double(right))
+    if has_big_integer:
+        return compute_big_integers(sign, to_big_integer(left, context), to_big_integer(right, context))
     return _compute_longs(sign, to_whole(left), to_whole(right))
 
 
@@ -51,6 +91,8 @@ def java_equals(left: Any, right: Any, context: Context) -> bool:
     context.spend(1)
     if name_type(left) != name_type(right):
         return False
+    if type(left) is TypedArray or type(right) is TypedArray:
+        return left is right
     if type(left) is TypedSet or type(right) is TypedSet:
         return type(left) is type(right) and len(left) == len(right) and _have_same_items(left, right, context)
     if isinstance(left, list):
@@ -59,8 +101,8 @@ def java_equals(left: Any, right: Any, context: Context) -> bool:
         context.spend(len(left))
         has_same_keys = len(left) == len(right) and all(has_key(right, key) for key in left)
         return has_same_keys and all(java_equals(left[key], right[key], context) for key in left)
-    if type(left) is float:
-        # NaN equals itself, and 0.0 differs from -0.0.
+    if isinstance(left, float | Decimal):
+        # NaN equals itself, 0.0 differs from -0.0, and the BigDecimal 1.5 differs from 1.50.
         return repr(left) == repr(right)
     spend_on_texts(context, left)
     return bool(left == right)
@@ -75,7 +117,7 @@ def _have_same_items(left: TypedSet, right: TypedSet, context: Context) -> bool:
 
 
 def _is_fraction(value: Any) -> bool:
-    return type(value) is float or (type(value) is str and any(mark in value for mark in ".eE"))
+    return type(value) in (float, Float) or (type(value) is str and any(mark in value for mark in ".eE"))
 
 
 def _divide(left: float, right: float) -> float:
@@ -105,8 +147,12 @@ def _is_equal(left: Any, right: Any, context: Context) -> bool:
     if left is None or right is None:
         return left is right
     types = (type(left), type(right))
-    if float in types:
+    if Decimal in types:
+        return java_equals(to_decimal(left, context), to_decimal(right, context), context)
+    if float in types or Float in types:
         return java_equals(to_double(left), to_double(right), context)
+    if is_big_integer(left) or is_big_integer(right):
+        return to_big_integer(left, context) == to_big_integer(right, context)
     if is_whole(left) or is_whole(right):
         return to_whole(left) == to_whole(right)
     if bool in types:
@@ -132,8 +178,12 @@ def _compare(sign: str, left: Any, right: Any, context: Context) -> bool:
 
 def _is_less(left: Any, right: Any, context: Context) -> bool:
     types = {type(left), type(right)}
-    if float in types:
+    if Decimal in types:
+        return to_decimal(left, context) < to_decimal(right, context)
+    if float in types or Float in types:
         return to_double(left) < to_double(right)
+    if is_big_integer(left) or is_big_integer(right):
+        return to_big_integer(left, context) < to_big_integer(right, context)
     if is_whole(left) or is_whole(right):
         return to_whole(left) < to_whole(right)
     if str in types:
@@ -142,4 +192,11 @@ def _is_less(left: Any, right: Any, context: Context) -> bool:
         return bool(left.moment < right.moment)
     if types in ({bool}, {datetime}):
         return bool(left < right)
+    if types == {UUID}:
+        return split_uuid(left) < split_uuid(right)
+    if types == {JavaTime} and left.kind == right.kind:
+        return bool(left.rank < right.rank)
+    if types == {Constant} and left.kind == right.kind != "ZoneRegion":
+        # An eastern offset comes first, as its clocks do.
+        return bool(left.number > right.number if left.kind == "ZoneOffset" else left.number < right.number)
     raise EvaluationError(f"the types {name_type(left)} and {name_type(right)} cannot be compared")

@@ -3,23 +3,30 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+import re
 from datetime import datetime
+from decimal import Decimal
 from typing import Any, Final, NamedTuple
+from uuid import UUID
 
 import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json, encode_json, parse_temporal
 from flowplane_engine.languages.juel.coercion import refuse_conversion, write_double
 from flowplane_engine.languages.juel.inference import infer_type
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import read_iso, write_iso
-from flowplane_engine.languages.juel.object_types import OBJECT, ObjectType, read_object_type
+from flowplane_engine.languages.juel.object_types import CLASSES, OBJECT, VALUE_CLASSES, ObjectType, read_object_type
+from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import (
     SPIN_LIST,
+    BigInteger,
     Date,
+    Float,
     Json,
     Long,
     Short,
+    TypedArray,
     TypedList,
     TypedMap,
     TypedSet,
@@ -31,8 +38,13 @@ from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH, fits_type
 _OBJECTS: Final = {
     "List": "Object:java.util.ArrayList",
     "Map": "Object:java.util.LinkedHashMap",
-    "BigInteger": "Object:java.math.BigInteger",
+    **{kind: stored_type for stored_type, kind in KINDS.items()},
 }
+# An Object may hold a value that has a type of its own, as a long text must. An expression gives it that type.
+UNWRAPPED_TYPES: Final = {OBJECT + name: kind for kind, name in CLASSES.items() if kind not in VALUE_CLASSES}
+# The numbers of these classes have more digits than a Double, or fewer.
+_NEEDS_DIGITS: Final = re.compile(r"java\.math\.BigDecimal|java\.time\.|java\.lang\.Float|\[F")
+_decode_with_digits: Final = msgspec.json.Decoder(float_hook=str.encode).decode
 _TYPES_BY_FIRST_BYTE: Final = {
     b'"': "String",
     b"t": "Boolean",
@@ -81,7 +93,22 @@ def list_items(collection: Stored) -> list[Stored]:
 
 def load(stored: Stored) -> Any:
     """Return the value of a stored variable."""
+    if not stored.type.startswith(OBJECT):
+        return _apply_type(msgspec.json.decode(stored.json), stored.type)
+    if stored.type in UNWRAPPED_TYPES:
+        return _apply_to_item(msgspec.json.decode(stored.json), read_object_type(stored.type))
+    if _NEEDS_DIGITS.search(stored.type):
+        return _read_doubles(_apply_type(_decode_with_digits(stored.json), stored.type))
     return _apply_type(msgspec.json.decode(stored.json), stored.type)
+
+
+def _read_doubles(value: Any) -> Any:
+    """Turn the digits that no class has taken into Doubles."""
+    if isinstance(value, list):
+        value[:] = map(_read_doubles, value)
+    elif isinstance(value, dict):
+        value.update({key: _read_doubles(item) for key, item in value.items()})
+    return float(value) if type(value) is bytes else value
 
 
 def _apply_type(value: Any, stored_type: str) -> Any:
@@ -93,6 +120,8 @@ def _apply_type(value: Any, stored_type: str) -> Any:
         return _NUMBERS[stored_type](value)
     if stored_type == "Date" and type(value) is str:
         return Date(read_iso(value))
+    if stored_type in KINDS:
+        return read_value(KINDS[stored_type], value)
     if stored_type == SPIN_LIST and type(value) is list:
         return TypedList([_apply_type(item, "Json") for item in value], stored_type)
     if type(value) is dict:
@@ -101,6 +130,8 @@ def _apply_type(value: Any, stored_type: str) -> Any:
         known = read_object_type(stored_type)
         if not known.has_evident_items:
             value = [_apply_to_item(item, known.find_item(position)) for position, item in enumerate(value)]
+        if known.is_array:
+            return TypedArray(value, stored_type)
         return (TypedSet if known.is_set else TypedList)(value, stored_type)
     return value
 
@@ -144,23 +175,33 @@ def _name_classes(value: TypedList | TypedMap, context: Context) -> str:
     return stored_type
 
 
-def to_plain(value: Any, write_date: Callable[[datetime], str | int] = write_iso) -> Any:
-    """Return a value in JSON's types."""
+def to_plain(value: Any) -> Any:
+    """Return a value for a JSON encoder."""
     match value:
-        case Long() | Short():
+        case Long() | Short() | BigInteger():
             return int(value)
         case float() if not math.isfinite(value):
             raise EvaluationError(f"the result is {write_double(value)}, which a variable cannot hold")
+        case Float():
+            return msgspec.Raw(write_double(value))
+        case Decimal():
+            return msgspec.Raw(str(value))
+        case UUID():
+            return str(value)
+        case JavaTime():
+            return write_time(value, with_seconds=True)
+        case Constant():
+            return value.text
         case Json():
             return value.value
         case Date():
-            return write_date(value.moment)
+            return write_iso(value.moment)
         case datetime():
             return write_iso(value)
         case TypedList():
-            return [to_plain(item, write_date) for item in value]
+            return [to_plain(item) for item in value]
         case TypedMap():
-            return {str(key): to_plain(item, write_date) for key, item in value.items()}
+            return {str(key): to_plain(item) for key, item in value.items()}
         case None | str() | int() | float() | list() | dict():
             return value
     raise refuse_conversion(value, "a variable")

@@ -1,17 +1,28 @@
 """Java's values in Python.
 
-`None`, `bool`, `str`, `float`, `list` and `dict` stand for their Java counterparts, and `datetime` for Joda's DateTime.
+`None`, `bool`, `str`, `float`, `list` and `dict` stand for their Java counterparts, `Decimal` for a BigDecimal, and
+`datetime` for Joda's DateTime.
 A plain `int` has the type that Java's JSON readers give it: Integer if it fits, and otherwise Long. Decoded JSON
 therefore needs no conversion.
 """
 
 from __future__ import annotations
 
+import struct
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime
+
+if TYPE_CHECKING:
+    from uuid import UUID
 
 SPIN_LIST: Final = "Object:org.camunda.spin.impl.SpinListImpl"
+# Of a BigDecimal or a BigInteger, on each side of its point. The smallest Double has 1,074 places.
+MAX_DIGITS: Final = 2000
 
 
 class Long(int):
@@ -19,6 +30,18 @@ class Long(int):
 
 
 class Short(int):
+    __slots__ = ()
+
+
+class BigInteger(int):
+    """A plain `int` is one only if no Long can hold it."""
+
+    __slots__ = ()
+
+
+class Float(float):
+    """A number that 32 bits can hold."""
+
     __slots__ = ()
 
 
@@ -32,6 +55,10 @@ class TypedList(list[Any]):
 
 class TypedSet(TypedList):
     """A set. It behaves as a list, except that it equals only sets, in any order."""
+
+
+class TypedArray(TypedList):
+    """An array. It behaves as a list, except that it equals only itself."""
 
 
 class TypedMap(dict[Any, Any]):
@@ -78,6 +105,8 @@ _NAMES: Final[dict[type, str]] = {
     list: "List",
     TypedList: "List",
     TypedSet: "List",
+    TypedArray: "List",
+    Decimal: "BigDecimal",
     dict: "Map",
     TypedMap: "Map",
     datetime: "DateTime",
@@ -92,6 +121,8 @@ def name_type(value: Any) -> str:
         return "Long" if fits(value, 64) else "BigInteger"
     if isinstance(value, Owner):
         return value.name
+    if isinstance(value, JavaTime | Constant):
+        return value.kind
     return _NAMES.get(type(value)) or type(value).__name__
 
 
@@ -102,12 +133,34 @@ def has_key(entries: dict[Any, Any], key: Any) -> bool:
 
 def is_whole(value: Any) -> bool:
     """Return whether a value has one of the types of whole numbers."""
-    return type(value) in (int, Long, Short)
+    return type(value) in (int, Long, Short, BigInteger)
 
 
 def is_number(value: Any) -> bool:
     """Return whether a value is a number. Python's `bool` is not."""
-    return type(value) in (int, Long, Short, float)
+    return type(value) in (int, Long, Short, float, BigInteger, Float, Decimal)
+
+
+def is_big_integer(value: Any) -> bool:
+    """Return whether a value is a BigInteger."""
+    return type(value) is BigInteger or (type(value) is int and not fits(value, 64))
+
+
+def make_decimal(number: Decimal) -> Decimal:
+    """Return a BigDecimal, whose zero has no sign. Raises `EvaluationError` beyond `MAX_DIGITS`."""
+    if number.adjusted() >= MAX_DIGITS or int(number.as_tuple().exponent) < -MAX_DIGITS:
+        raise EvaluationError(f"a number has more than {MAX_DIGITS:,} digits before or after its point")
+    return number or number.copy_abs()
+
+
+def make_float(number: float) -> Float:
+    """Round to a Float. Raises `OverflowError`."""
+    return Float(struct.unpack(">f", struct.pack(">f", number))[0])
+
+
+def split_uuid(uuid: UUID) -> tuple[int, int]:
+    """Return the two signed halves by which Java compares UUIDs."""
+    return wrap(uuid.int >> 64, 64), wrap(uuid.int, 64)
 
 
 def fits(number: int, bits: int) -> bool:

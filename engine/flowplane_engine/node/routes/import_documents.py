@@ -9,7 +9,7 @@ import msgspec
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.flow.command_limits import MAX_WRITTEN_BYTES
 from flowplane_engine.core.imports.documents import Instance
-from flowplane_engine.core.imports.java_collections import convert_collections
+from flowplane_engine.core.imports.java_variables import convert_variables
 from flowplane_engine.core.imports.models import Definition, SourceFile
 from flowplane_engine.core.imports.staging import Outcome, Tree, make_digest
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -66,7 +66,7 @@ def _read_tree(content: bytes) -> Tree:
     document = msgspec.json.decode(content, type=Instance)
     if _measure_depth(document) > MAX_DEPTH:
         raise ValueError(f"its calls and subprocesses are nested more than {MAX_DEPTH} levels deep")
-    convert_collections(document)
+    convert_variables(document)
     # The members that the import ignores may change, such as whether a task is suspended.
     return Tree(document, make_digest(msgspec.json.encode(document, order="deterministic")))
 

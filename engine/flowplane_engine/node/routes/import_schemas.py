@@ -1,6 +1,6 @@
 """The requests and responses of an import from Camunda 7."""
 
-from typing import Annotated, Final, Literal, TypeAlias, TypedDict
+from typing import Annotated, Final, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
@@ -141,6 +141,9 @@ class ImportedFile(TypedDict):
     name: Annotated[str, about("The file's name in its deployment.")]
     refusal: Annotated[str, about("Why the file cannot be imported. Empty if it can.")]
     warnings: Annotated[list[str], about("What to know about the file, for people.")]
+    warning_codes: NotRequired[
+        Annotated[dict[str, str], about("The codes of a model's warnings, by their texts. From the engine 1.10.0 on.")]
+    ]
     calls: Annotated[list[str], about("The models that it calls, such as `process:order`.")]
     event_names: Annotated[list[str], about("The messages and signals of its events.")]
     is_known: Annotated[bool, about("The cluster had its versions before this request.")]

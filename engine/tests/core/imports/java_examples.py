@@ -1,11 +1,11 @@
-"""Java collections, by the expressions that make them. The suite `servers` checks them against Camunda 7.24.0."""
+"""Java objects, by the expressions that make them. The suite `servers` checks them against Camunda 7.24.0."""
 
 from pathlib import Path
 
-# The serialized bytes of each collection, and the JSON that Camunda 7 shows for it.
+# The serialized bytes of each value, and the JSON that Camunda 7 shows for it.
 RECORDED = Path(__file__).with_name("java_examples.json")
 
-# What expressions give with the collection as `value`, the Integer `integer7` and the Date `day`.
+# What expressions give with each as `value`, the Integer `integer7` and the Date `day`.
 RESULTS = {
     "fill(new ArrayList<>(), 7L, 8L)": {"value.contains(7)": True, "value.contains(integer7)": False},
     "List.of(7, (short) 8, 9L, 7.0)": {"value.indexOf(7)": -1, "value.indexOf(9)": 2, "value.indexOf(7.0)": 3},
@@ -30,13 +30,47 @@ RESULTS = {
         "value[0][7]": 1,
         "value[1][7]": "b",
     },
+    'new BigDecimal("100.10")': {
+        "value > 100": True,
+        "value == 100.1": False,
+        "value == '100.10'": True,
+        "(value + 0.5).toString()": "100.60",
+        "(value / 3).toString()": "33.37",
+    },
+    "0.1f": {"value > 0.1": True, "value.toString()": "0.1"},
+    "new UUID(1, -2)": {
+        "value == '00000000-0000-0001-ffff-fffffffffffe'": True,
+        "value.equals(value.toString())": False,
+    },
+    'LocalDate.parse("2027-01-31")': {"value.plusMonths(1).toString()": "2027-02-28", "value.dayOfWeek.value": 7},
+    'ZonedDateTime.parse("2027-03-27T02:30+01:00[Europe/Berlin]")': {
+        "value.plusDays(1).toString()": "2027-03-28T03:30+02:00[Europe/Berlin]",
+        "value.plusDays(218).toString()": "2027-10-31T02:30+01:00[Europe/Berlin]",
+        "value.plusDays(217).plusDays(1).toString()": "2027-10-31T02:30+02:00[Europe/Berlin]",
+    },
+    'new String[] {"a", "b"}': {"value[1]": "b", "empty value": False},
+    '"a text"': {"value.length()": 6},
+    'fill(new HashSet<>(500), new BigDecimal("1.5"), new BigDecimal("2.5"), new BigDecimal("7"))': {
+        "value.contains(7)": False,
+        "value.size()": 3,
+    },
 }
 REFUSED = {
-    'List.of(new BigDecimal("1.50"))': "holds a value of the class java.math.BigDecimal",
-    "List.of(0.1f)": "holds a value of the class java.lang.Float",
+    "Period.ofDays(1)": "holds a value of the class java.time.Period",
+    "(byte) 7": "holds a value of the class java.lang.Byte",
+    "new java.sql.Timestamp(0)": "holds a value of the class java.sql.Timestamp",
+    "new StringBuilder[] {}": "holds a value of the class java.lang.StringBuilder[]",
+    'put(new HashMap<>(), "a", 1, "b", new java.io.File("/b"))': "holds a value of the class java.io.File",
+    "Map.of(new UUID(1, 2), 1)": (
+        "holds a map whose keys are not all Strings, all Longs, all Integers or all Shorts (UUID)"
+    ),
+    "fill(new TreeSet<>(), BigDecimal.ONE)": "holds a java.util.TreeSet of java.math.BigDecimal",
+    'new BigDecimal("1E-2001")': "holds a java.math.BigDecimal of more than 2,000 digits",
+    "LocalDate.MAX": "holds a java.time.LocalDate outside the years 1 to 9999",
+    "Float.NaN": "holds a Float that is NaN or infinite",
     "List.of('a')": "holds a value of the class java.lang.Character",
     "List.of(TimeUnit.DAYS)": "holds a value of the class java.util.concurrent.TimeUnit",
-    'Map.of("a", new long[] {7})': "holds a value of the class [J",
+    'Map.of("a", new char[] {7})': "holds a value of the class char[]",
     "put(new IdentityHashMap<>(), 7L, 1)": "holds a value of the class java.util.IdentityHashMap",
     "List.of(Double.NaN)": "holds a Double that is NaN or infinite",
     "List.of(new Date(-20000000000000L))": "holds a Date outside the years 1583 to 9999",

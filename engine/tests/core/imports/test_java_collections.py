@@ -1,11 +1,11 @@
-"""A Java collection keeps the classes of its items in an import, or refuses its instance."""
+"""A Java value or collection keeps its classes in an import, or refuses its instance."""
 
 import json
 from base64 import b64decode, b64encode
 from random import Random
 
 import pytest
-from flowplane_engine.core.imports.java_collections import MAX_VALUES
+from flowplane_engine.core.imports.java_variables import MAX_VALUES
 from tests.core.camunda7.build import external, line, listener, parameters
 from tests.core.imports.java_examples import RECORDED, REFUSED, RESULTS
 from tests.core.imports.sources import Import, activity, instance, task, variable
@@ -69,7 +69,7 @@ def test_a_part_keeps_its_classes_in_a_variable_of_its_own():
 
 @pytest.mark.parametrize("java", REFUSED)
 def test_what_would_change_a_result_is_refused(java):
-    assert f"The Java collection 'value' {REFUSED[java]}" in stage(example(java)).refusal
+    assert f"The variable 'value' {REFUSED[java]}" in stage(example(java)).refusal
 
 
 @pytest.mark.parametrize(
@@ -78,12 +78,14 @@ def test_what_would_change_a_result_is_refused(java):
         (LONGS, ["becomes JSON"]),
         ("List.of(7, (short) 8, 9L, 7.0)", ["becomes JSON", "mixes classes"]),
         ("fill(new HashSet<>(500), 2L, 17L)", ["becomes JSON", "holds a set"]),
+        ('new String[] {"a", "b"}', ["becomes JSON", "holds an array"]),
+        ('LocalDate.parse("2027-01-31")', ["becomes JSON", "holds a value of java"]),
     ],
 )
 def test_the_warnings_say_what_an_application_may_notice(java, warnings):
     found = stage(example(java)).warnings
 
-    assert [it.removeprefix("The Java collection 'value' ").partition(".")[0] for it in found] == warnings
+    assert [it.removeprefix("The Java object 'value' ").partition(".")[0] for it in found] == warnings
 
 
 def test_an_importer_that_sends_only_json_is_asked_to_upgrade():

@@ -20,7 +20,7 @@ def test_a_client_gets_the_name_without_the_members():
     assert hide_members(ORDER) == MIXED
 
 
-@pytest.mark.parametrize("name", ["a{", "a<b", "a{b:c}", "a<" * 400, "[Ljava.lang.Long;", ""])
+@pytest.mark.parametrize("name", ["a{", "a<b", "a{b:c}", "a<" * 400, "java.lang.Long[]", ""])
 def test_a_name_that_cannot_be_read_is_kept_and_changes_no_item(name):
     assert hide_members(f"Object:{name}") == f"Object:{name}"
     assert read("value[0]", [7], f"Object:{name}") == (7, "Integer")

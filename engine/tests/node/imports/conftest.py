@@ -1,14 +1,15 @@
 import pytest
 from tests.node.camunda7.client import Api
 from tests.node.cells.cells import Cells
-from tests.node.imports.engines import Engines
+from tests.node.imports.engines import PAGE_LIMIT, Engines
 from tests.node.process import NodeProcess
 from tests.servers.camunda7 import JAVA_SERIALIZATION, running_camunda7
 
 
 @pytest.fixture(scope="package")
 def theirs():
-    with running_camunda7(JAVA_SERIALIZATION) as client, Api(client.base_url.port) as api:
+    limit = {"camunda.bpm.generic-properties.properties.queryMaxResultsLimit": PAGE_LIMIT}
+    with running_camunda7(JAVA_SERIALIZATION | limit) as client, Api(client.base_url.port) as api:
         yield api
 
 

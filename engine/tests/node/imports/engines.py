@@ -11,6 +11,8 @@ from flowplane_client.cli.main import main
 from flowplane_client.client import Client
 
 CLUSTER_ID = "00000000-0000-4000-8000-000000000000"
+# The most rows that the source gives a user at once. It does not limit a request without one.
+PAGE_LIMIT = 7
 
 
 class NodeClient(Client):

@@ -6,10 +6,10 @@ import pytest
 from tests.core.camunda7.build import decisions, line, listener, literal, node, require, tag
 from tests.core.imports.java_examples import RECORDED, REFUSED, RESULTS
 from tests.node.camunda7.client import typed
-from tests.node.imports.twins import ask_camunda, assign, run_twins
+from tests.node.imports.twins import ask_camunda, assign, decide, run_twins
 from tests.node.imports.typed_collections import PROBES, generate_collection, list_expressions
 from tests.seeds import sample
-from tests.servers.java_values import deserialize, serialize
+from tests.servers.java_values import deserialize, serialize, serialize_all
 
 pytestmark = pytest.mark.servers
 
@@ -44,10 +44,6 @@ JUEL = (
     "order.due",
     "tags.contains(7)",
 )
-
-
-def serialize_all(sources):
-    return dict(zip(sources, serialize(sources.values()), strict=True))
 
 
 def loop_over(name):
@@ -99,11 +95,6 @@ def test_a_collection_whose_order_changes_at_each_reading_can_be_committed(engin
     expected, found = run_twins(engines, PROBES | serialize_all(sources), assign("test", tests))
 
     assert found == expected
-
-
-def decide(decision_id):
-    settings = {"c_decisionRef": decision_id, "c_resultVariable": decision_id, "c_mapDecisionResult": "singleEntry"}
-    return node("businessRuleTask", f"decide-{decision_id}", **settings)
 
 
 def cell(kind, text, **attributes):

@@ -210,7 +210,7 @@ def test_a_class_of_the_application_is_refused_even_within_a_list(engines, name)
     content = b64encode(JAVA_LIST.replace(b"java.util.ArrayList", b"org.shop.OrdersList")).decode()
     start(engines, line(REVIEW), {"orders": typed("Object", content, objectTypeName=name, **JAVA)})
 
-    assert "'orders' must be serialized as application/json" in refusal(engines)
+    assert "'orders' holds a value of the class org.shop.OrdersList" in refusal(engines)
 
 
 @pytest.mark.parametrize(

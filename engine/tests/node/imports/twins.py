@@ -30,6 +30,12 @@ def assign(element_id, expressions):
     return node("task", element_id, *listeners)
 
 
+def decide(decision_id):
+    """Return a task that sets a variable with a decision's id to its result."""
+    settings = {"c_decisionRef": decision_id, "c_resultVariable": decision_id, "c_mapDecisionResult": "singleEntry"}
+    return node("businessRuleTask", f"decide-{decision_id}", **settings)
+
+
 def run_twins(engines, variables, *steps):
     """Return the new variables that are no Objects after the steps: those of the source, and those of the cluster."""
     theirs, ours = engines.theirs, engines.ours
@@ -44,7 +50,7 @@ def run_twins(engines, variables, *steps):
 def _go_on(api, instance, given):
     (task,) = api.ids("task", processInstanceId=instance)
     api.post(f"task/{task}/complete")
-    assert api.get("incident", processInstanceId=instance) == []
+    assert [it["incidentMessage"] for it in api.get("incident", processInstanceId=instance)] == []
     found = api.variables(instance)
     return {
         name: (it["value"], it["type"]) for name, it in found.items() if name not in given and it["type"] != "Object"

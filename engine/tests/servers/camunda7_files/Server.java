@@ -1,5 +1,8 @@
 package camunda7;
 
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServletRequest;
+import org.camunda.bpm.engine.IdentityService;
 import org.camunda.bpm.engine.delegate.DelegateExecution;
 import org.camunda.bpm.engine.impl.context.Context;
 import org.springframework.boot.SpringApplication;
@@ -11,6 +14,22 @@ import org.springframework.context.annotation.Bean;
 public class Server {
   public static void main(String[] arguments) {
     SpringApplication.run(Server.class, arguments);
+  }
+
+  /** Trusts the user that a proxy names. Some limits apply only to a request with a user. */
+  @Bean
+  public Filter proxyLogin(IdentityService identities) {
+    return (request, response, chain) -> {
+      String user = ((HttpServletRequest) request).getHeader("X-Forwarded-User");
+      if (user != null) {
+        identities.setAuthenticatedUserId(user);
+      }
+      try {
+        chain.doFilter(request, response);
+      } finally {
+        identities.clearAuthentication();
+      }
+    };
   }
 
   @Bean

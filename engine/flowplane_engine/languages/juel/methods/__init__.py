@@ -1,6 +1,6 @@
 """The methods and functions that expressions may call. Importing a module adds its methods to the table."""
 
-from flowplane_engine.languages.juel.methods import collections, dates, execution, general, spin, strings
+from flowplane_engine.languages.juel.methods import collections, dates, execution, general, spin, strings, value_classes
 from flowplane_engine.languages.juel.methods.table import FUNCTIONS, METHODS, call, find_getter
 
 __all__ = [
@@ -14,4 +14,5 @@ __all__ = [
     "general",
     "spin",
     "strings",
+    "value_classes",
 ]

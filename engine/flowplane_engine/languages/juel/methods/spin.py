@@ -3,16 +3,30 @@
 from __future__ import annotations
 
 import re
+from decimal import Decimal
 from typing import Any, Final
 
 import msgspec
 
 from flowplane_engine.languages.feel import EvaluationError, encode_json
+from flowplane_engine.languages.juel.big_numbers import strip_zeros
+from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.host import Run
+from flowplane_engine.languages.juel.java_times import JavaTime, write_numbers
 from flowplane_engine.languages.juel.methods.table import FUNCTIONS, define
 from flowplane_engine.languages.juel.moments import to_millis
 from flowplane_engine.languages.juel.stored import to_plain
-from flowplane_engine.languages.juel.values import SPIN_LIST, Json, JsonQuery, TypedList, is_number, name_type
+from flowplane_engine.languages.juel.values import (
+    SPIN_LIST,
+    Date,
+    Float,
+    Json,
+    JsonQuery,
+    TypedList,
+    TypedMap,
+    is_number,
+    name_type,
+)
 
 _STEP: Final = re.compile(r"\.(?P<name>[\w-]+)|\['(?P<quoted>[^'\\]+)'\]|\[(?P<index>[0-9]{1,9})\]")
 
@@ -31,12 +45,32 @@ def _parse(run: Run, _: None, value: Any) -> Json:
         raise EvaluationError("Spin cannot read null")
     if type(value) is not str:
         # Camunda 7 lets only JSON() do this. Here, S() needs it too, since other interfaces send JSON without a type.
-        value = encode_json(to_plain(value, write_date=to_millis))
+        tree = _to_tree(value)
+        run.context.spend(0, len(encode_json(tree)))
+        return Json(tree)
     run.context.spend(0, len(value))
     try:
         return Json(msgspec.json.decode(value))
     except msgspec.DecodeError as error:
         raise EvaluationError(f"Spin reads only JSON here: {error}") from None
+
+
+def _to_tree(value: Any) -> Any:
+    """Return what Spin makes of a value with its default settings."""
+    match value:
+        case Date():
+            return to_millis(value.moment)
+        case JavaTime():
+            return _to_tree(write_numbers(value))
+        case Decimal():
+            return strip_zeros(value)
+        case Float():
+            return float(write_double(value))
+        case TypedList():
+            return [_to_tree(item) for item in value]
+        case TypedMap():
+            return {str(key): _to_tree(item) for key, item in value.items()}
+    return to_plain(value)
 
 
 def _require(node: Json | JsonQuery, description: str, *types: type) -> Any:
@@ -78,7 +112,7 @@ define(
     "Json JsonQuery",
     {
         "stringValue()": lambda _, node: _require(node, "a string", str),
-        "numberValue()": lambda _, node: _require(node, "a number", int, float),
+        "numberValue()": lambda _, node: _require(node, "a number", int, float, Decimal),
         "boolValue()": lambda _, node: _require(node, "a boolean", bool),
     },
 )
@@ -88,7 +122,7 @@ define(
     {
         "prop(String)": lambda _, node, name: Json(_step_into(node.value, name)),
         "hasProp(String)": lambda _, node, name: type(node.value) is dict and name in node.value,
-        "value()": lambda _, node: _require(node, "a simple value", str, int, float, bool, type(None)),
+        "value()": lambda _, node: _require(node, "a simple value", str, int, float, Decimal, bool, type(None)),
         "elements()": _list_elements,
         "fieldNames()": _list_fields,
         "jsonPath(String)": _query,
