@@ -143,6 +143,16 @@ def _read_zone(words: str, now: datetime) -> tzinfo:
     )
 
 
+def list_zones() -> list[str]:
+    """Return the names of the zones, for a field's suggestions."""
+    return sorted(_zone_names().values())
+
+
+def find_zone(name: str) -> tzinfo | None:
+    """Return one of `list_zones`."""
+    return ZoneInfo(name) if _zone_names().get(name.lower()) == name else None
+
+
 @cache
 def _zone_names() -> dict[str, str]:
     """Return the zones by their lower-case names. Abbreviations are ambiguous, and Etc/GMT+1 is one hour behind."""

@@ -22,6 +22,7 @@ TOPICS = {
     "docs/build/documents.md": ("view_documents",),
     "docs/build/flow-control.md": ("view_job_limit",),
     "docs/build/cluster-variables.md": ("view_cluster_variables", "view_cluster_variable"),
+    "docs/build/camunda7-time-zone.md": ("view_time_zone",),
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
     "docs/run/change-log.md": ("view_changes", "view_change"),
     "docs/integrate/connectors.md": ("view_connector",),

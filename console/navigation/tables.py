@@ -213,6 +213,7 @@ _CLUSTER_SETTINGS = (
         also=("view_cluster_variable",),
         keywords="models",
     ),
+    NavPage("Time zone", "view_time_zone", _READ, keywords="camunda 7 timezone cron timers summer daylight saving"),
     NavPage(
         "Backups",
         "cluster_backups",

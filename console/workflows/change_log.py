@@ -29,6 +29,7 @@ SETTING_PAGES = {
     "cluster_variable": "cluster_variables",
     "job_limit": "jobs",
     "limits": "limits",
+    "time_zone": "time_zone",
     "retention": "retention",
     "webhook": "alerts",
     "export": "exports",

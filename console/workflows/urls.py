@@ -29,6 +29,7 @@ from console.workflows.modelling import (
     drafts,
     model_runs,
     resources,
+    time_zone,
     workers,
 )
 from console.workflows.performance import pages as performance
@@ -113,6 +114,7 @@ urlpatterns = [
     path(f"{_VIEW}/cluster-variables", cluster_variables.show_all, name="view_cluster_variables"),
     path(f"{_VIEW}/cluster-variables/edit", cluster_variables.edit, name="view_cluster_variable_edit"),
     path(f"{_VIEW}/cluster-variables/delete", cluster_variables.delete, name="view_cluster_variable_delete"),
+    path(f"{_VIEW}/time-zone", time_zone.edit, name="view_time_zone"),
     path(f"{_VIEW}/changes", change_log.change_list, name="view_changes"),
     path(f"{_VIEW}/changes/<int:key>", change_log.show_change, name="view_change"),
     path(f"{_VIEW}/changes/<int:key>/undo", change_log.undo, name="view_change_undo"),

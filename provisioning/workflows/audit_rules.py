@@ -167,6 +167,9 @@ RULES = {
     "delete_cluster_variable": Rule(
         "cluster.variable_deleted", "Deleted a cluster variable", needs=Permission.MODELS_WRITE
     ),
+    "set_time_zone": Rule(
+        "cluster.time_zone_changed", "Changed the time zone of Camunda 7 models", needs=Permission.MODELS_WRITE
+    ),
     # A higher limit lifts a guard.
     "set_engine_limits": Rule("cluster.limits_changed", "Changed a cluster’s limits", needs=Permission.CLUSTERS_DELETE),
     "change_retention": Rule(

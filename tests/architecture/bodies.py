@@ -82,6 +82,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     **{
         ("post", f"/api/v1/clusters/<uuid:cluster_id>/view/{path}"): body for path, body in list_steps("walked").items()
     },
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/time-zone"): {"time_zone": "Europe/Berlin"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits"): {"type": "pay", "concurrent_jobs": 1},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits/deletion"): {"type": "pay"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables"): {"name": "A", "value": "1"},

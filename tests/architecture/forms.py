@@ -42,6 +42,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/exports/<slug:export_id>/edit": {"format": "single"},
     "/clusters/<uuid:cluster_id>/view/performance-settings/<path:process_id>": {"warning_percent": 80},
     "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
+    "/clusters/<uuid:cluster_id>/view/time-zone": {"time_zone": "Europe/Berlin"},
     "/clusters/<uuid:cluster_id>/view/job-limit": {"type": "pay", "concurrent_jobs": 1},
     "/clusters/<uuid:cluster_id>/view/cluster-variables/edit": {
         "name": "orders",

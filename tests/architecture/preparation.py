@@ -89,6 +89,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_draft()
         if "job-limit" in route.pattern:
             engine.request("POST", "/view/v1/job-limits", json={"type": "pay", "concurrent_jobs": 9})
+        if "time-zone" in route.pattern:
+            engine.request("POST", "/view/v1/time-zone", json={"time_zone": None})
         if "cluster-variables" in route.pattern:
             engine.request("POST", "/view/v1/cluster-variables", json={"name": "orders", "value": "0"})
         if "secret_name" in route.pattern:

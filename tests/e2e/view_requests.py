@@ -36,6 +36,7 @@ CONSOLE_PAGES = (
     "limits/change",
     "job-limit?type={job_type}",
     "cluster-variables",
+    "time-zone",
     "cluster-variables/edit",
     "start",
     "start?like={instance_key}",
@@ -145,6 +146,7 @@ QUESTIONS = (
     "job-types",
     "job-limits",
     "cluster-variables",
+    "time-zone",
     "resources?name={process_id}",
     "instances/{instance_key}/waits",
     "awaited-events?name={message_name}",
@@ -383,6 +385,10 @@ class ViewRequests:
         assert self.submit("job-limit?type={request_text}", jobs_per_minute="2")
         assert self.submit("job-limit?type={request_text}", pause="yes")
         self.expect(200, "POST", "job-limits/deletion", {"type": text})
+        self.expect(400, "POST", "time-zone", {"time_zone": text})
+        self.expect(200, "POST", "time-zone?dry_run=true", {"time_zone": "Europe/Berlin"})
+        self.expect(200, "POST", "time-zone", {"time_zone": "Europe/Berlin"})
+        assert self._customer.confirm(self._address("time-zone"), time_zone="UTC")
         self.expect(200, "POST", "cluster-variables", {"name": text, "value": f'"{text}"'})
         assert self.submit("cluster-variables/edit?name={request_text}", value=f'["{text}"]', expected_version="any")
         assert text in self._customer.page(self._address("cluster-variables"))

@@ -36,6 +36,7 @@ _WARNINGS = {
     WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
+    WarningCode.NO_TIME_ZONE: "a Camunda 7 timer or task date that depends on a time zone, until one is chosen",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
     WarningCode.RUNS_DIFFERENTLY: "an element that may run differently than it does in Camunda 7",
     WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as a missing cluster variable",

@@ -15,7 +15,19 @@ import click
 from click.shell_completion import shell_complete
 
 from flowplane_client import __version__
-from flowplane_client.cli import account, api, backups, clusters, common, env_files, imports, output, repairs, workflows
+from flowplane_client.cli import (
+    account,
+    api,
+    backups,
+    clusters,
+    common,
+    env_files,
+    imports,
+    output,
+    repairs,
+    time_zone,
+    workflows,
+)
 from flowplane_client.errors import FlowplaneError, InvalidRequest
 
 INTERRUPTED = 130
@@ -107,7 +119,7 @@ def walk(command: click.Command = main, path: str = "flowctl") -> Iterator[tuple
 for _command in (
     *(account.login, account.logout, account.whoami, account.contexts, account.usage),
     *(clusters.clusters, clusters.wait, backups.backups, env_files.env, api.api),
-    *(workflows.check, workflows.deploy, workflows.start, workflows.problems, imports.imports),
+    *(workflows.check, workflows.deploy, workflows.start, workflows.problems, imports.imports, time_zone.time_zone),
     *(repairs.retry, repairs.retry_now, repairs.move_timer, repairs.suspend, repairs.resume),
 ):
     main.add_command(_command)

@@ -22,11 +22,13 @@ from flowplane_client.imports.remainder import warn_of_other_processes
 from flowplane_client.imports.report import Importance, Report
 from flowplane_client.imports.source import Json, join_path
 from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target
+from flowplane_client.imports.time_zones import check_time_zone
 
 _MISSING = "The cluster has refused or deleted it during this import. Abort, and import again."
 # By the codes of a model's warnings, which an engine before 1.10.0 does not send.
 _IMPORTANCES = {
     **dict.fromkeys(("RUNS_DIFFERENTLY", "MISSING_MODEL", "MISSING_VALUE", "MORE_WARNINGS"), Importance.DECISIVE),
+    "NO_TIME_ZONE": Importance.DECISIVE,
     "IGNORED_SETTING": Importance.MINOR,
 }
 
@@ -98,6 +100,8 @@ class Models:
         report.version_count = sum(map(len, self._versions.values())) - len(refusals)
         self._report_refusals(refusals, calls, calls_of_latest, report)
         if is_dry_run:
+            times = [it["deploymentTime"] for it in self._deployments.values()] + [it["due"] for it in timers]
+            check_time_zone(times, target.progress, report)
             warn_of_other_processes(self._application, event_names, report)
             self._check_selection(known, report)
             self._check_forms(target, outcomes, report)

@@ -37,6 +37,7 @@ from flowplane_engine.core.commands.modification import (
 )
 from flowplane_engine.core.commands.recovery import renumber_requests, take_back_lost_settings
 from flowplane_engine.core.commands.suspensions import Suspensions
+from flowplane_engine.core.commands.time_zone import ZonePreview, change_zone
 from flowplane_engine.core.commands.timer_moves import TimerMove, move_timers
 from flowplane_engine.core.commands.variable_changes import note_change
 from flowplane_engine.core.commands.writes import check_retry, set_variables
@@ -92,7 +93,7 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.generated_forms import type_submission
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.dmn.camunda7_values import read_dates
-from flowplane_engine.languages.dmn.evaluation import evaluate
+from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 from flowplane_engine.languages.variable_types import detach_types
@@ -554,6 +555,13 @@ class Engine:
         with logging_changes(self._tokens, author, ChangeKind.LIMITS):
             change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
+    def set_time_zone(
+        self, zone: str, max_format: int = LATEST_FORMAT, *, preview_id: str = "", author: Author | None = None
+    ) -> ZonePreview:
+        """Change the time zone of Camunda 7's models."""
+        with logging_changes(self._tokens, author, ChangeKind.TIME_ZONE):
+            return change_zone(self._tokens, zone, max_format, preview_id)
+
     def set_job_limit(
         self,
         job_type: str,
@@ -599,8 +607,9 @@ class Engine:
         decision = self._deployments.find_decision(decision_id, decision_key)
         self._execution.last_process_id = decision.id
         variables, types = detach_types(variables)
-        given = read_dates(decode_json(variables), types or {})
-        context = Context(given, self.state.now, self.state.cluster_variables.platform)
+        zone = select_zone(decision, self.state.controls.time_zone)
+        given = read_dates(decode_json(variables), types or {}, zone)
+        context = Context(given, self.state.now, self.state.cluster_variables.platform, zone)
         evaluation = evaluate(decision, context, types)
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
@@ -642,7 +651,7 @@ class Engine:
                 self._tokens, CONTROLS_FORMAT, self._tokens.host.find_common_format(), "Runtime instructions"
             )
         if process.root.start and (settings := process.root.start.camunda7):
-            variables = type_submission(settings.fields, variables, {})
+            variables = type_submission(settings.fields, variables, {}, self.state.controls.time_zone)
         traceparent = self._tokens.choose_traceparent(variables, traceparent)
         instance = self._tokens.start(
             process,

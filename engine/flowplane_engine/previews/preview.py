@@ -97,7 +97,8 @@ class Previewer:
             except ModelError as error:
                 self._add_errors(name, error.element_ids)
                 if isinstance(error, ModelErrorWithWarnings):
-                    self.warn(name, error.warnings)
+                    # Only the cluster knows whether it has a zone, and a refused file is not compared with it.
+                    self.warn(name, [it for it in error.warnings if it.code is not WarningCode.NO_TIME_ZONE])
                 self._files[name]["models"] += islice(_list_invalid_processes(content), _MAX_DIAGRAMS)
         self._tags = {name: tag for _, model in self._models for name, tag in _read_tags(model).items()}
 
@@ -128,7 +129,7 @@ class Previewer:
                     self.warn(name, warn_of_ignored_priorities(state, model))
             elif isinstance(model, DecisionFile):
                 self.warn(name, _warn_of_moves(state, model))
-            self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
+            self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform, state.controls.time_zone))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
 
     def identify(self, state: State) -> str:
@@ -164,7 +165,9 @@ class Previewer:
                 self._add_errors(name, {error.message: ""})
             for model in models:
                 file["models"].append(_describe_model(model))
-                self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
+                self.warn(
+                    name, drop_provided(model.warnings, state.cluster_variables.platform, state.controls.time_zone)
+                )
             file["links"] = self._describe_links(state, name, models)
 
     def _accept_if_only_stored(self, name: str) -> None:

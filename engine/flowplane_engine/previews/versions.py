@@ -21,7 +21,11 @@ _MAX_VERSIONS: Final = 200
 
 def collect_versions(state: State, request: ReadVersions) -> Versions:
     """Return what a view has asked for. A key that no version has any more is left out."""
-    versions = Versions(cluster_variables=state.cluster_variables.rows, tenant_id=state.controls.tenant_id)
+    versions = Versions(
+        cluster_variables=state.cluster_variables.rows,
+        tenant_id=state.controls.tenant_id,
+        time_zone=state.controls.time_zone,
+    )
     by_model = [keys for wanted in request.models for keys in _list_keys(state, wanted)]
     # Each model's latest version comes before any older one.
     newest_first = (key for rank in zip_longest(*by_model) for key in rank if key)

@@ -39,4 +39,5 @@ class Versions(msgspec.Struct):
     resources: list[AddDecisions | AddForm] = []
     cluster_variables: list[ClusterVariable] = []
     tenant_id: str = ""
+    time_zone: str = ""
     is_complete: bool = True

@@ -45,7 +45,8 @@ def test_entries_have_all_that_a_person_can_set():
     assert {"type", *engine.state.changes[0].after} == set(JobLimitInput.__struct_fields__)
     # The tenant id is no setting: it is a part of the first deployment, which has its entry.
     # Nor is an import, whose steps are in the audit trail.
-    assert set(Controls.__struct_fields__) == {*Limits._fields, "paused", "pauses", "tenant_id", "current_import"}
+    logged = {*Limits._fields, "paused", "time_zone"}
+    assert set(Controls.__struct_fields__) == {*logged, "pauses", "tenant_id", "current_import"}
 
 
 def test_a_process_and_a_form_with_one_id_are_named_once():

@@ -78,7 +78,7 @@ def test_cells(text):
 
 @pytest.mark.parametrize("type_ref", ["string", "boolean", "integer", "long", "double", "date"])
 def test_typed_columns(type_ref):
-    assert list_surprises(lambda it: encode_json(convert(it["a"], type_ref)), FEEL_VALUES, 1) == []
+    assert list_surprises(lambda it: encode_json(convert(it["a"], type_ref, "Europe/Berlin")), FEEL_VALUES, 1) == []
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """A real Camunda 7.24.0 on loopback, from Maven coordinates: its REST API, with Spin's JSON."""
 
+from base64 import b64decode
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -9,22 +10,20 @@ from tests.servers.processes import reserve_port, serving
 
 FILES = Path(__file__).parent / "camunda7_files"
 SHA256 = "67f77d46dd3eb031c47a9717fe1e371538d268151103b5a6d32ed1284e8ae0cf"
+# In UTC, no comparison would show what the zone of the JVM decides.
+TIME_ZONE = "Europe/Berlin"
 SETTINGS = {
     "server.address": "127.0.0.1",
     "spring.main.banner-mode": "off",
     "logging.level.root": "error",
     "spring.datasource.url": "jdbc:h2:mem:camunda;DB_CLOSE_DELAY=-1",
     "camunda.bpm.auto-deployment-enabled": "false",
-    "camunda.bpm.default-serialization-format": "application/json",
+    # Java's serialization stays the default. This only lets a test send values in it.
+    "camunda.bpm.generic-properties.properties.javaSerializationFormatEnabled": "true",
     # The job executor polls without any pause if its first wait is longer than its longest one.
     "camunda.bpm.job-execution.wait-time-in-millis": "100",
     "camunda.bpm.job-execution.max-wait": "200",
     "camunda.bpm.generic-properties.properties.enforceHistoryTimeToLive": "false",
-}
-# This format is Camunda 7's own default. The second setting only lets a test send values in it.
-JAVA_SERIALIZATION = {
-    "camunda.bpm.default-serialization-format": "application/x-java-serialized-object",
-    "camunda.bpm.generic-properties.properties.javaSerializationFormatEnabled": "true",
 }
 
 
@@ -33,7 +32,25 @@ def build_command(port, settings=None, megabytes=512):
     program = provide_program("camunda7", FILES / "pom.xml", SHA256, FILES / "Server.java")
     properties = SETTINGS | {"server.port": port} | (settings or {})
     options = [f"--{name}={value}" for name, value in properties.items()]
-    return [*java(program, megabytes), "-Duser.timezone=UTC", "-Duser.language=en", "camunda7.Server", *options]
+    return [
+        *java(program, megabytes),
+        f"-Duser.timezone={TIME_ZONE}",
+        "-Duser.language=en",
+        "camunda7.Server",
+        *options,
+    ]
+
+
+def decode_java(client, member):
+    """Return an object of a response. If it is a variable in Java's serialization, it gets its value as JSON text."""
+    details = member.get("valueInfo") or {}
+    if details.get("serializationDataFormat") != "application/x-java-serialized-object":
+        return member
+    value = member.get("value")
+    if isinstance(value, str):
+        url = client.base_url.copy_with(path="/decode")
+        value = client.post(url, content=b64decode(value)).raise_for_status().content.decode()
+    return member | {"value": value, "valueInfo": details | {"serializationDataFormat": "application/json"}}
 
 
 @contextmanager

@@ -65,6 +65,11 @@ def list_lives(engine):
             ("set_engine_limits", {"chain_steps": 50_000}, UNDONE),
             ("set_engine_limits", {"chain_steps": None}, UNDONE),
         ),
+        "time_zone": (
+            "get_time_zone",
+            ("set_time_zone", {"time_zone": "Europe/Berlin"}, UNDONE),
+            ("set_time_zone", {"time_zone": None}, UNDONE),
+        ),
         "retention": ("get_retention", ("change_retention", {"event_days": 77}, UNDONE)),
         "webhook": (
             "list_webhooks",

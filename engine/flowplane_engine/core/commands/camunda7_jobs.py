@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 def complete_user_task(tokens: Tokens, task: Job, settings: Settings, variables: bytes) -> None:
     """Complete a user task, and evaluate its listeners."""
-    variables = type_submission(settings.fields, variables, visible_types(task.owner))
+    variables = type_submission(settings.fields, variables, visible_types(task.owner), tokens.state.controls.time_zone)
     step = JuelStep(tokens, task.owner)
     step.host.assume(variables)
     step.host.task_key = task.key

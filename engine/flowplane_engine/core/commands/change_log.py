@@ -80,11 +80,16 @@ def _read_limits(state: State) -> dict[str, Fields]:
     return {"": encode_fields({name: getattr(state.controls, name) or None for name in Limits._fields})}
 
 
+def _read_time_zone(state: State) -> dict[str, Fields]:
+    return {"": encode_fields({"time_zone": state.controls.time_zone or None})}
+
+
 _READERS: Final[dict[str, Callable[[State], dict[str, Fields]]]] = {
     ChangeKind.CLUSTER_VARIABLE: _read_variables,
     ChangeKind.JOB_LIMIT: _read_job_limits,
     ChangeKind.PROCESS_PAUSE: _read_pauses,
     ChangeKind.LIMITS: _read_limits,
+    ChangeKind.TIME_ZONE: _read_time_zone,
 }
 
 

@@ -55,7 +55,7 @@ def _plan_deletion(state: State, catcher: EventCatcher, key: int) -> tuple[int, 
     previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key)
     if not previous:
         return 0, []
-    context = Context({}, state.now, state.cluster_variables.platform)
+    context = Context({}, state.now, state.cluster_variables.platform, state.controls.time_zone)
     return previous, _plan_return(catcher, state.processes[previous], context)
 
 

@@ -165,7 +165,7 @@ class Deployments:
             of_version = [*warn_of_forms(self._state, latest), *_warn_of_missing_collections(latest)]
         else:
             of_version = []
-        warnings = drop_provided(model.warnings, self._state.cluster_variables.platform)
+        warnings = drop_provided(model.warnings, self._state.cluster_variables.platform, self._state.controls.time_zone)
         warnings += warn_of_ignored_priorities(self._state, model)
         return Deployed(latest, name, [*of_version, *warnings], is_new=latest.key > last_key)
 
@@ -298,7 +298,7 @@ class Deployments:
         self, resource_name: str, process: Process, only: Sequence[EventType] = tuple(EventType)
     ) -> list[PlannedWait]:
         """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
-        context = Context({}, self._state.now, self._state.cluster_variables.platform)
+        context = Context({}, self._state.now, self._state.cluster_variables.platform, self._state.controls.time_zone)
         waits: list[PlannedWait] = []
         for start in process.start_events:
             assert start.event is not None

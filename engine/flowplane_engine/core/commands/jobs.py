@@ -159,7 +159,8 @@ class Jobs:
         has_listeners = is_task and ListenerEvent.COMPLETING in element.listeners
         if is_task and (settings := element.camunda7):
             has_listeners = bool(settings.listeners.get("complete"))
-            variables = type_submission(settings.fields, variables, visible_types(job.owner))
+            zone = self._state.controls.time_zone
+            variables = type_submission(settings.fields, variables, visible_types(job.owner), zone)
         is_plain = not (job.kind or has_listeners) and local_variables == NO_VARIABLES
         if not (is_plain and self._turns.steps.has_room(job.owner.root, variables)):
             raise self._turns.refuse(job.owner)

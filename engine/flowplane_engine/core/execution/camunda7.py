@@ -78,8 +78,8 @@ def notify_creation(tokens: Tokens, settings: Settings, context: Context, header
     return prepare_headers(join(host.task_headers), tokens.state.now)
 
 
-def read_decision_variables(context: Context) -> None:
-    """Give FEEL the variables that JUEL sees."""
+def read_decision_variables(context: Context, zone: str) -> None:
+    """Give FEEL the variables that JUEL sees, with the Dates as local times of a zone."""
     host: JuelHost = context.host
 
     @cache
@@ -87,7 +87,7 @@ def read_decision_variables(context: Context) -> None:
         stored = host.get_variable(name, is_local=False)
         assert stored is not None
         context.spend(1 + len(stored.json) // 20)
-        return read_stored(stored)
+        return read_stored(stored, zone)
 
     context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 

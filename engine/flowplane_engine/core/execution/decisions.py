@@ -18,7 +18,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.variables.juel_host import encode_stored
 from flowplane_engine.languages.dmn.camunda7 import shape_result
-from flowplane_engine.languages.dmn.evaluation import evaluate
+from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, encode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -56,7 +56,7 @@ class Decisions:
             reason = f"No decision with the id {decision_id!r} is deployed."
             raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
         if element.camunda7 is not None:
-            camunda7.read_decision_variables(context)
+            camunda7.read_decision_variables(context, select_zone(decision, context.zone))
         evaluation = evaluate(decision, context)
         if evaluation.failure:
             record_evaluation(self._tokens, instance.key, decision, evaluation)

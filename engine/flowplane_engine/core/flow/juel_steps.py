@@ -41,8 +41,11 @@ class JuelStep:
     def __init__(self, tokens: Tokens, instance: ElementInstance) -> None:
         self._tokens = tokens
         self.instance = instance
-        self.host = JuelHost(tokens.state.open_scopes, instance, tokens.state.controls.tenant_id)
-        self.context = Context({}, tokens.moments.find_now(instance), tokens.state.cluster_variables.platform)
+        state = tokens.state
+        self.host = JuelHost(state.open_scopes, instance, state.controls.tenant_id)
+        self.context = Context(
+            {}, tokens.moments.find_now(instance), state.cluster_variables.platform, state.controls.time_zone
+        )
         self.context.host = self.host
         tokens.contexts.append(self.context)
 

@@ -229,7 +229,7 @@ class Tokens:
 
     def context_of(self, instance: ElementInstance, target: Process | None = None) -> Context:
         """Return the evaluation context for an instance's expressions, or for those of a migration's target."""
-        context = Context({}, self.state.now, self.state.cluster_variables.platform)
+        context = Context({}, self.state.now, self.state.cluster_variables.platform, self.state.controls.time_zone)
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
         if self.moments:

@@ -23,6 +23,7 @@ from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_models
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import EventType, Process, ResourceKind
+from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.dmn.model import DecisionFile
 
@@ -130,7 +131,9 @@ class ImportedModels(Deployments):
             if process.former_id and process.key > last_key:
                 signals = self._plan_start_events(process.resource_name, process, only=(EventType.SIGNAL,))
                 own = (timer for timer in timers if timer.definition_id == process.former_id)
-                plans[process.key] = signals + [_plan_timer(process, timer) for timer in own]
+                plans[process.key] = signals + [
+                    _plan_timer(process, timer, self._state.controls.time_zone) for timer in own
+                ]
 
         def arm() -> None:
             for key, waits in plans.items():
@@ -230,8 +233,10 @@ class ImportedModels(Deployments):
 
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
-        outcome.warnings += [warning.message for warning in model.warnings]
-        outcome.warning_codes |= {warning.message: warning.code.value for warning in model.warnings}
+        zone = self._state.controls.time_zone
+        warnings = drop_provided(model.warnings, None, zone)
+        outcome.warnings += [warning.message for warning in warnings]
+        outcome.warning_codes |= {warning.message: warning.code.value for warning in warnings}
         if isinstance(model, Form) and version.form_version:
             latest = self._state.resources.latest_forms.get(model.id)
             outcome.is_number_taken = forms.is_number_taken(self._state, model, version.form_version, version.known_key)
@@ -242,7 +247,7 @@ class ImportedModels(Deployments):
         self._plan_start_events(version.file_name, model, only=(EventType.MESSAGE, EventType.SIGNAL))
         for timer in timers:
             if timer.definition_id == version.definitions[0].id:
-                _plan_timer(model, timer)
+                _plan_timer(model, timer, zone)
         outcome.calls += sorted({name_target(*called) for called in list_called_ids(model)}.union(list_numbered(model)))
         events = (element.event for element in model.elements if element is not None and element.event is not None)
         outcome.event_names += sorted({it.name.text for it in events if it.type.value in ("message", "signal")})
@@ -282,9 +287,9 @@ def _list_names(model: Process | DecisionFile) -> list[tuple[Literal["process", 
     return [("decision", decision.id) for decision in model.decisions]
 
 
-def _plan_timer(process: Process, timer: StartTimer) -> PlannedWait:
+def _plan_timer(process: Process, timer: StartTimer, zone: str) -> PlannedWait:
     start = next((it for it in process.start_events if it.id == timer.element_id), None)
     if start is None or start.event is None or start.event.type is not EventType.TIMER:
         raise CannotMove(f"The process {process.id!r} has no timer start event {timer.element_id!r}.")
-    schedule = restore_schedule(start, read_time(timer.due), read_time(timer.deployed))
+    schedule = restore_schedule(start, timer.due, read_time(timer.deployed), zone)
     return lambda key, owner_key: TimerStarted(key, owner_key, start.index, *schedule)

@@ -27,6 +27,7 @@ from flowplane_engine.core.tables.loop_progress import ITEM_BYTES
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel import Stored
+from flowplane_engine.languages.juel.moments import in_zone, write_iso
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -194,7 +195,9 @@ class TreeBuilder:
 
     def _restore_timer(self, job: rows.Job, owner: ElementInstance, catcher: Element, began_at: int) -> None:
         key = self._state.next_key()
-        schedule = restore_schedule(catcher, self._read_due(job), began_at)
+        zone = self._state.controls.time_zone
+        due = job.due_date or write_iso(in_zone(self._state.now, zone))
+        schedule = restore_schedule(catcher, due, began_at, zone)
         if job.exception_message and schedule.repetitions:
             # Camunda 7 may have created the next job already, so the cycle would run twice.
             raise CannotMove(f"The cycle of {catcher.label} has a job that has failed. Retry that first.")

@@ -28,6 +28,7 @@ class ChangeKind(StrEnum):
     JOB_LIMIT = "job_limit"
     PROCESS_PAUSE = "process_pause"
     LIMITS = "limits"
+    TIME_ZONE = "time_zone"
     RETENTION = "retention"
     WEBHOOK = "webhook"
     EXPORT = "export"

@@ -260,11 +260,15 @@ class TimerStarted(Event, tag=16):
 
 
 class TimerRepeated(Event, tag=17):
-    """A timer was rescheduled. With `due` 0, it is suspended until its incident is resolved."""
+    """A timer was rescheduled. With `due` 0, it is suspended until its incident is resolved.
+
+    An `interval` replaces the timer's own, which counted in another time zone.
+    """
 
     key: int
     due: int
     repetitions: int
+    interval: str = ""
 
 
 class MessageSubscribed(Event, tag=18):

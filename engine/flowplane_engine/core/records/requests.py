@@ -161,6 +161,7 @@ class Controls(_Request, tag=9):
 
     `pauses` has the lasting and the latest pauses, in the order of their beginnings. It is empty with a single
     partition, and while a node does not read data format 7. Only Camunda 7's clients and models see `tenant_id`.
+    Those models have their local times in `time_zone`, or in UTC while nobody has chosen one.
     """
 
     paused: tuple[str, ...] = ()
@@ -172,6 +173,7 @@ class Controls(_Request, tag=9):
     pauses: tuple[Pause, ...] = ()
     tenant_id: str = ""
     current_import: ImportStatus | None = None
+    time_zone: str = ""
 
     def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
         """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""

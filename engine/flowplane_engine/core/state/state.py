@@ -751,6 +751,7 @@ class State:
         timer = self.waits[event.key]
         assert isinstance(timer, Timer)
         timer.repetitions = event.repetitions
+        timer.interval = event.interval or timer.interval
         self.due.schedule(timer, event.due)
 
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:

@@ -297,7 +297,8 @@ class EventCatcher:
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""
-        self._tokens.emit(find_repetition(timer, self._tokens.moments.find_cycle_time(timer)) or WaitEnded(timer.key))
+        repetition = find_repetition(timer, self._tokens.moments.find_cycle_time(timer), self._state.controls.time_zone)
+        self._tokens.emit(repetition or WaitEnded(timer.key))
         self.turns.dismiss(timer.key)
         if self.fired_timers is not None:
             self.fired_timers.add(timer.key)

@@ -161,7 +161,9 @@ class Conditions:
         for start in start_events:
             if start.condition is None:
                 continue
-            context = Context(values, self._state.now, self._state.cluster_variables.platform)
+            context = Context(
+                values, self._state.now, self._state.cluster_variables.platform, self._state.controls.time_zone
+            )
             # The variables may be meant for another process, and there is no instance that could have an incident.
             with suppress(EvaluationError):
                 if holds(start.condition.expression, context):

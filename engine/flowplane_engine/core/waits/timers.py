@@ -23,7 +23,9 @@ from flowplane_engine.languages.bpmn.times import (
     read_interval,
     respell,
 )
+from flowplane_engine.languages.bpmn.zoned_cycles import move_to_zone
 from flowplane_engine.languages.feel import due_time
+from flowplane_engine.languages.local_times import find_due
 
 if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
@@ -39,15 +41,16 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule | N
     """
     assert element.event is not None
     value = element.event.timer.evaluate(context)
+    zone = "" if element.camunda7 is None else context.zone
     try:
         if element.event.timer_kind is TimerKind.CYCLE:
-            return _read_cycle(element, str(value).strip(), now)
+            return _read_cycle(element, str(value).strip(), now, zone)
         time = value
         if isinstance(value, str):
             if element.camunda7 is not None and is_interval(value):
-                return Schedule(max(read_interval(value, now), now), "", 0)
+                return Schedule(max(read_interval(value, now, zone), now), "", 0)
             time = respell(value)
-        return Schedule(max(due_time(time, now), now), "", 0)
+        return Schedule(max(find_due(time, now, zone) if zone else due_time(time, now), now), "", 0)
     except CycleOver:
         reason = f"all times of the cycle of {element.label} have passed: give it a later start or more repetitions"
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
@@ -85,11 +88,11 @@ def _evaluate_at(element: Element, context: Context, time: int) -> Schedule | No
         context.now_ms = original
 
 
-def _read_cycle(element: Element, text: str, now: int) -> Schedule | None:
+def _read_cycle(element: Element, text: str, now: int, zone: str) -> Schedule | None:
     if element.camunda7 is None:
         return read_cycle(text, now)
     try:
-        schedule = read_cycle(text, now, is_camunda7=True)
+        schedule = read_cycle(text, now, is_camunda7=True, zone=zone)
     except CycleEnded:
         if element in element.catches:
             # Its token would wait forever.
@@ -100,21 +103,32 @@ def _read_cycle(element: Element, text: str, now: int) -> Schedule | None:
     return schedule
 
 
-def find_repetition(timer: Timer, now: int) -> TimerRepeated | None:
-    """Return how a timer that fires now repeats, if it does."""
+def move_cycle(element: Element, interval: str, due: int, zone: str, now: int) -> tuple[str, int]:
+    """Return a waiting timer's interval and due time in the cluster's zone. Raises `ValueError` or `OverflowError`."""
+    assert element.event is not None
+    if element.camunda7 is None:
+        # A migration may have brought it here with its zone, which it then keeps.
+        return interval, due
+    timer = element.event.timer
+    return move_to_zone(interval, due, zone, now, timer.text.strip() if timer.is_constant else "")
+
+
+def find_repetition(timer: Timer, now: int, zone: str) -> TimerRepeated | None:
+    """Return how a timer that fires now repeats, if it does. `zone` is that of the cluster."""
     left = timer.repetitions
     if not left:
         return None
     try:
-        due = next_due(timer.interval, timer.due or now, now)
+        interval, previous = move_cycle(timer.element, timer.interval, timer.due or now, zone, now)
+        due = next_due(interval, previous, now)
     except (ValueError, OverflowError):
         # The cycle has ended with its last year, or with the calendar.
         return None
     if left > 0:
-        left -= count_used(timer.interval, timer.due or now, now)
+        left -= count_used(interval, previous, now)
         if left < 0:
             return None
-    return TimerRepeated(timer.key, due, left)
+    return TimerRepeated(timer.key, due, left, "" if interval == timer.interval else interval)
 
 
 def format_of_interval(interval: str) -> int:

@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.languages.feel import parse_temporal
 from flowplane_engine.languages.feel.temporal import DateTime
+from flowplane_engine.languages.local_times import find_due, from_local
 
 HEADER_PREFIX: Final = "io.camunda.zeebe:"
 DEFAULT_PRIORITY: Final = 50
@@ -25,17 +26,18 @@ def write_time(milliseconds: int) -> str:
     return (_EPOCH + timedelta(milliseconds=milliseconds)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-def read_time(text: str) -> str:
-    """Return a date or a date and time as `write_time` does. Without a zone it is in UTC. Raises `ValueError`."""
+def read_time(text: str, zone: str = "") -> str:
+    """Return a date or a date and time as `write_time` does. Without an offset it is in `zone`. Raises `ValueError`."""
     text = text.strip()
     with suppress(ValueError, OverflowError):
         # This is much faster than FEEL's parser, which is needed for named zones.
         moment = datetime.fromisoformat(text)
-        return write_time((moment.replace(tzinfo=moment.tzinfo or UTC) - _EPOCH) // timedelta(milliseconds=1))
+        time = (moment.replace(tzinfo=moment.tzinfo or UTC) - _EPOCH) // timedelta(milliseconds=1)
+        return write_time(from_local(time, zone) if zone and moment.tzinfo is None else time)
     with suppress(ValueError, OverflowError):
         value = parse_temporal(text)
         if isinstance(value, DateTime):
-            return write_time(value.position // 1_000_000)
+            return write_time(find_due(value, 0, zone))
     raise ValueError("a date and time such as 2027-01-31T17:00:00Z")
 
 

@@ -1,6 +1,6 @@
-"""Cron expressions of timer cycles, in UTC. They have six fields, from the second to the day of the week.
+"""Cron expressions of timer cycles. They have six fields, from the second to the day of the week.
 
-Those of Camunda 7 may have the years as a seventh field.
+Those of Camunda 7 may have the years as a seventh field. They count in the cluster's zone, and others in UTC.
 """
 
 from __future__ import annotations
@@ -9,6 +9,8 @@ import calendar
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Final
+
+from flowplane_engine.languages.local_times import find_change, find_offset, list_times
 
 _FIELDS: Final = 6
 _MAX_LENGTH: Final = 200
@@ -23,6 +25,7 @@ _EXTENDED_DAY: Final = re.compile(r"lw|l-\d|w,|,\d+w")
 _MAX_COMBINATIONS: Final = 8
 _YEARS: Final = re.compile(r"(?:\*|(\d{4})(?:-(\d{4}))?)(?:/([1-9]\d?))?")
 _WEEKDAY_NUMBER: Final = re.compile(r"(?<![#/\d])\d+")
+_ALL_HOURS: Final = ("*", "*/1", "0/1", "0-23")
 _FIRST_YEAR: Final = 1970
 _LAST_YEAR: Final = 2199
 
@@ -57,6 +60,45 @@ def next_occurrence(text: str, after: int) -> int:
         raise ValueError(text)
     found = (_find_day([*fields[:3], day, fields[4], weekday], start) for day in days for weekday in weekdays)
     return int(min(found).timestamp()) * 1000
+
+
+def find_in_zone(text: str, after: int, zone: str) -> int:
+    """Like `next_occurrence`, for an expression in local times.
+
+    As in Camunda 7, a skipped local time never matches. One that occurs twice matches only the first time, unless the
+    expression matches an hour later too, and so has a rhythm to keep.
+    """
+    if not zone:
+        return next_occurrence(text, after)
+    start, offset = after, find_offset(after, zone)
+    for _ in range(2 * _MAX_YEARS):
+        local = next_occurrence(text, start + offset)
+        due = local - offset
+        if find_offset(due, zone) != offset:
+            offset = find_offset(due, zone)
+            start = find_change(start, due, zone) - 1
+            continue
+        first = list_times(local, zone)[0]
+        if first > after:
+            return first
+        repeated_ms = due - first
+        if _matches(text, local + repeated_ms):
+            return due
+        start = find_change(first, due, zone) + repeated_ms - 1
+    raise ValueError(f"{text} matches only skipped times")
+
+
+def _matches(text: str, time: int) -> bool:
+    try:
+        return next_occurrence(text, time - 1) == time
+    except CycleEnded:
+        return False
+
+
+def is_hourly(text: str) -> bool:
+    """Return whether an expression matches in each hour of its days."""
+    fields = text.lower().split()
+    return fields == ["@hourly"] or (len(fields) >= _FIELDS and fields[2] in _ALL_HOURS)
 
 
 def has_years(text: str) -> bool:

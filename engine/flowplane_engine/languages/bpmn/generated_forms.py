@@ -128,7 +128,9 @@ def _read_constraints(field: XmlElement) -> dict[str, str]:
     }
 
 
-def type_submission(fields: Sequence[FormField], variables: bytes, present_types: Mapping[str, str]) -> bytes:
+def type_submission(
+    fields: Sequence[FormField], variables: bytes, present_types: Mapping[str, str], zone: str
+) -> bytes:
     """Give the values of a submitted form the types of their fields, unless the client has sent types."""
     if not fields or variables.startswith(TYPES_PREFIX):
         return variables
@@ -141,5 +143,5 @@ def type_submission(fields: Sequence[FormField], variables: bytes, present_types
             types[field.id] = "Date"
             # A value that does not fit its type is stored without one.
             with suppress(ValueError, msgspec.ValidationError):
-                values[field.id] = msgspec.Raw(join(read_time(msgspec.json.decode(values[field.id], type=str))))
+                values[field.id] = msgspec.Raw(join(read_time(msgspec.json.decode(values[field.id], type=str), zone)))
     return attach_types(join(values), types)

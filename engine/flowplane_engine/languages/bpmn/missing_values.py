@@ -9,6 +9,7 @@ from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.problems import shorten
+from flowplane_engine.languages.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -50,8 +51,12 @@ def list_missing_names(expression: str, *, is_connector: bool = False) -> Iterat
                 yield f"reads {shorten(path, _MAX_PATH_LENGTH)}, which is null because {reason}"
 
 
-def drop_provided(warnings: Iterable[ModelWarning], platform: Mapping[str, Any] | None) -> list[ModelWarning]:
-    """Leave out the warnings about cluster variables that exist. The reader of a file does not know the cluster."""
+def drop_provided(
+    warnings: Iterable[ModelWarning], platform: Mapping[str, Any] | None, zone: str
+) -> list[ModelWarning]:
+    """Leave out the warnings about a zone or variables that the cluster has. A file's reader does not know them."""
+    if zone:
+        warnings = (warning for warning in warnings if warning.code is not WarningCode.NO_TIME_ZONE)
     if platform is None:
         return list(warnings)
     scopes = {"", *(f".{scope}" for scope in platform["vars"])}

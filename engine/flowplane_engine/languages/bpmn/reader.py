@@ -13,6 +13,7 @@ from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.allowed import SettingsCheck
 from flowplane_engine.languages.bpmn.camunda7.differences import warn_of_differences
 from flowplane_engine.languages.bpmn.camunda7.elements import read_settings
+from flowplane_engine.languages.bpmn.camunda7.zone_warnings import warn_of_missing_zone
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.bpmn.problems import ModelError
 from flowplane_engine.languages.bpmn.reading.ad_hoc import check_joins, list_elements
@@ -118,6 +119,7 @@ def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
     if source.is_camunda7:
         SettingsCheck(source, node).run()
         warn_of_differences(draft)
+        warn_of_missing_zone(draft)
     else:
         check_process(source.warnings, node)
         check_portability(draft)

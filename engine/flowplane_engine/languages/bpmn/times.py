@@ -6,15 +6,24 @@ import re
 from decimal import Decimal
 from typing import Final, NamedTuple
 
-from flowplane_engine.languages.bpmn.cron import has_years, is_cron, is_extended, next_occurrence, respell_quartz
+from flowplane_engine.languages.bpmn.cron import (
+    find_in_zone,
+    has_years,
+    is_cron,
+    is_extended,
+    is_hourly,
+    respell_quartz,
+)
 from flowplane_engine.languages.bpmn.fixed_cycles import count_back, find_occurrence, is_fixed, write_cycle
 from flowplane_engine.languages.feel import due_time, parse_temporal
-from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
+from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, date_of, day_of, offset_at
 from flowplane_engine.languages.feel.temporal import DateTime
+from flowplane_engine.languages.local_times import DAY_MS, find_due
 
 FOREVER: Final = -1
 
 _MAX_LENGTH: Final = 200
+_ZONE_PREFIX: Final = "TZ="
 # R3/PT10S: three times, every ten seconds; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
 _CYCLE: Final = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>.+)/)?(?P<interval>P[^/]+)")
 # Camunda 7 also reads R3/PT10S/2030-01-01T00:00:00Z: until then; and a start and an end as the first interval.
@@ -26,6 +35,8 @@ _CLOCK_PART: Final = re.compile(r"([-+]?\d+(?:\.\d+)?)([HMS])")
 # A duration whose hours or minutes have a fraction, or whose parts have signs.
 _UNUSUAL_DURATION: Final = re.compile(rf"(?<!-)PT(?=.*(?:[-+]|\.\d+[HM]))(?:{_CLOCK_PART.pattern})+$")
 _INTERVAL: Final = re.compile(r"P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)W)?(?:(\d+)D)?(T.+)?")
+_LOCAL_TIME: Final = re.compile(r"\d{4}-\d\d-\d\d(?:T[\d:.]+)?")
+_DAYS: Final = re.compile(r"P\d")
 _SECONDS: Final = {"H": 3600, "M": 60, "S": 1}
 
 
@@ -34,11 +45,24 @@ class CycleOver(ValueError):
 
 
 class Schedule(NamedTuple):
-    """The first time that a timer is due, and how it repeats. `interval` may begin with the cycle's start."""
+    """The first time that a timer is due, and how it repeats. `interval` may begin with a zone or a start."""
 
     due: int
     interval: str
     repetitions: int
+
+
+def attach_zone(zone: str, cycle: str) -> str:
+    """Return a cycle as a timer stores it, as in `TZ=Europe/Berlin 0 0 9 * * ?`. Without a zone, it counts in UTC."""
+    return f"{_ZONE_PREFIX}{zone} {cycle}" if zone else cycle
+
+
+def split_zone(interval: str) -> tuple[str, str]:
+    """Undo `attach_zone`."""
+    if not interval.startswith(_ZONE_PREFIX):
+        return "", interval
+    zone, _, cycle = interval.removeprefix(_ZONE_PREFIX).partition(" ")
+    return zone, cycle
 
 
 def respell(text: str) -> str:
@@ -57,16 +81,16 @@ def _write_seconds(duration: re.Match[str]) -> str:
     return f"{'-' if seconds < 0 else ''}PT{abs(seconds):f}S"
 
 
-def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
+def read_cycle(text: str, now: int, *, is_camunda7: bool = False, zone: str = "") -> Schedule:
     """Return the schedule of a cycle that begins now. Raises `ValueError` or `OverflowError`."""
     if is_cron(text):
         if has_years(text):
             if not is_camunda7:
                 raise ValueError(text)
             text = respell_quartz(text)
-        return Schedule(next_occurrence(text, now), text, FOREVER)
+        return Schedule(find_in_zone(text, now, zone), attach_zone(zone, text), FOREVER)
     if is_camunda7 and (found := _CYCLE_WITH_END.fullmatch(respell(text))):
-        return _read_cycle_with_end(found["times"], found["first"], due_time(found["end"], now), now)
+        return _read_cycle_with_end(found["times"], found["first"], find_due(found["end"], now, zone), now, zone)
     found = _CYCLE.fullmatch(respell(text))
     if found is None or int(found["times"] or 1) < 1:
         raise ValueError(text)
@@ -80,25 +104,38 @@ def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
             return Schedule(_next_in_zone(interval, now), interval, repetitions)
     elif is_camunda7:
         if start:
-            first, number = find_occurrence(write_cycle(due_time(start, now), interval), now - 1)
+            first, number = find_occurrence(write_cycle(find_due(start, now, zone), interval), now - 1, zone)
             if found["times"]:
                 # Camunda 7 counts the intervals after the start, including those that have passed.
                 repetitions = int(found["times"]) - number
                 if repetitions < 0:
                     raise CycleOver(text)
-        return Schedule(first, write_cycle(first, interval), repetitions)
+        else:
+            first = find_due(interval, now, zone)
+        return Schedule(first, attach_zone(zone, write_cycle(first, interval)), repetitions)
     if start:
         first = max(due_time(start, now), now)
     return Schedule(first, interval, repetitions)
 
 
-def _read_cycle_with_end(times: str, first: str, end: int, now: int) -> Schedule:
+def _read_cycle_with_end(times: str, first: str, end: int, now: int, zone: str) -> Schedule:
     if not first.startswith("P"):
-        return read_cycle(f"R{times}/{first}/PT{Decimal(end - due_time(first, now)) / 1000}S", now, is_camunda7=True)
+        interval = _write_distance(end - find_due(first, now, zone))
+        return read_cycle(f"R{times}/{first}/{interval}", now, is_camunda7=True, zone=zone)
     if end < now:
         raise CycleOver(first)
-    start = count_back(end, first, int(times) if times else None, now)
-    return Schedule(start.due, write_cycle(start.due, first), start.number)
+    start = count_back(end, first, int(times) if times else None, now, zone)
+    return Schedule(start.due, attach_zone(zone, write_cycle(start.due, first)), start.number)
+
+
+def _write_distance(milliseconds: int) -> str:
+    """Java divides it into the years, months and days that pass from the beginning of 1970."""
+    if milliseconds <= 0:
+        raise ValueError("a cycle's first interval must end after its start")
+    days, rest = divmod(milliseconds, DAY_MS)
+    year, month, day = date_of(days)
+    parts = {"Y": year - 1970, "M": month - 1, "D": day - 1}
+    return f"P{''.join(f'{count}{unit}' for unit, count in parts.items() if count)}T{Decimal(rest) / 1000}S"
 
 
 def has_end(text: str) -> bool:
@@ -111,21 +148,39 @@ def is_interval(text: str) -> bool:
     return "/" in _ZONE_NAME.sub("", text[:_MAX_LENGTH])
 
 
-def read_interval(text: str, now: int) -> int:
+def read_interval(text: str, now: int, zone: str = "") -> int:
     """Return the end of such an interval, or the first time of a cycle. Raises `ValueError` or `OverflowError`."""
     text = respell(text)
     if text.startswith("R"):
-        return read_cycle(text, now, is_camunda7=True).due
+        return read_cycle(text, now, is_camunda7=True, zone=zone).due
     start, end = text.split("/")
-    return due_time(end, due_time(start, now))
+    return find_due(end, find_due(start, now, zone), zone)
+
+
+def has_local_time(text: str) -> bool:
+    """Return whether a date, or the start or end of a cycle, has no offset."""
+    return any(_LOCAL_TIME.fullmatch(part) for part in respell(text).split("/"))
+
+
+def depends_on_zone(text: str) -> bool:
+    """Return whether Camunda 7's zone moves a timer. A duration, which is off only twice a year, does not count."""
+    text = respell(text)
+    if is_cron(text):
+        return not is_hourly(text) or any(field not in "*?" for field in text.split()[3:])
+    if has_local_time(text):
+        return True
+    # With a start or an end, a cycle of days keeps its local time for good.
+    has_days = any(_DAYS.match(part) for part in text.split("/"))
+    return text.startswith("R") and text.count("/") > 1 and not _ZONE_NAME.search(text) and has_days
 
 
 def next_due(interval: str, previous: int, now: int) -> int:
     """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
+    zone, interval = split_zone(interval)
     if is_cron(interval):
-        return next_occurrence(interval, max(previous, now))
+        return find_in_zone(interval, max(previous, now), zone)
     if is_fixed(interval):
-        return find_occurrence(interval, max(previous, now)).due
+        return find_occurrence(interval, max(previous, now), zone).due
     if "/" in interval:
         return _next_in_zone(interval, max(previous, now))
     due = due_time(interval, previous)
@@ -136,9 +191,10 @@ def next_due(interval: str, previous: int, now: int) -> int:
 
 def count_used(interval: str, previous: int, now: int) -> int:
     """Count the repetitions that a timer uses up by firing. In Camunda 7, that includes the missed ones."""
+    zone, interval = split_zone(interval)
     if not is_fixed(interval) or now <= previous:
         return 1
-    return 1 + find_occurrence(interval, now).number - find_occurrence(interval, previous).number
+    return 1 + find_occurrence(interval, now, zone).number - find_occurrence(interval, previous, zone).number
 
 
 def _next_in_zone(cycle: str, after: int) -> int:

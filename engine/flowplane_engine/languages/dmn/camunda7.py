@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.languages.bpmn.assignments import read_time
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
-from flowplane_engine.languages.dmn.camunda7_values import read_date
+from flowplane_engine.languages.dmn.camunda7_values import read_date, write_date
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
 from flowplane_engine.languages.juel import Stored, type_of
@@ -32,7 +31,7 @@ _LIST: Final = "Object:java.util.ArrayList"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
 
 
-def convert(value: Any, type_ref: str) -> Any:
+def convert(value: Any, type_ref: str, zone: str) -> Any:
     """Return a value in the type of its column. Raises `EvaluationError`."""
     if value is None or type_ref not in _TYPES:
         return value
@@ -43,7 +42,7 @@ def convert(value: Any, type_ref: str) -> Any:
         return text.lower() == "true"
     if type_ref == "date" and "T" in text:
         with suppress(ValueError):
-            return read_date(text)
+            return read_date(text, zone)
     if type_ref == "double" and (type_name(value) == "number" or _NUMBER.fullmatch(text)):
         return Decimal(text)
     if type_ref in ("integer", "long") and _NUMBER.fullmatch(text) and fits_type(text.encode(), type_ref.title()):
@@ -106,13 +105,13 @@ def _collect(column: list[Supplier]) -> TypedList:
 def list_rows(evaluation: Evaluation) -> list[dict[str, Stored]]:
     """Return the result list of a successful evaluation."""
     rows = _list_cells(evaluation.decisions[-1])
-    return [{name: _store(cell.value, cell.type_ref) for name, cell in row.items()} for row in rows]
+    return [{name: _store(cell.value, cell.type_ref, evaluation.zone) for name, cell in row.items()} for row in rows]
 
 
-def _store(value: Any, type_ref: str) -> Stored:
+def _store(value: Any, type_ref: str, zone: str) -> Stored:
     if type_name(value) == "date and time":
         with suppress(ValueError):
-            return Stored(join(read_time(as_text(value))), "Date")
+            return Stored(join(write_date(value, zone)), "Date")
     json = encode_json(value)
     if type_ref == "double" and json.lstrip(b"-").isdigit():
         json += b".0"

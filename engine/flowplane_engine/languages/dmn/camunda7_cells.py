@@ -78,4 +78,4 @@ class JuelFormula(JuelExpression):
         """See `JuelExpression`. Its Dates are those that FEEL gets from a variable."""
         if expected:
             return super().evaluate(context, *expected)
-        return read_stored(keep_texts(self.evaluate_stored(context), self.type_ref, context))
+        return read_stored(keep_texts(self.evaluate_stored(context), self.type_ref, context), context.zone)

@@ -5,13 +5,22 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.languages.bpmn.assignments import read_time
+from flowplane_engine.languages.bpmn.assignments import read_time, write_time
 from flowplane_engine.languages.dmn.camunda7_objects import read_objects
-from flowplane_engine.languages.feel import Context, as_text, decode_json, encode_json, parse_temporal, type_name
+from flowplane_engine.languages.feel import (
+    Context,
+    as_text,
+    decode_json,
+    due_time,
+    encode_json,
+    parse_temporal,
+    type_name,
+)
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import read_iso
 from flowplane_engine.languages.juel.object_types import CLASSES, ObjectType, read_object_type
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
+from flowplane_engine.languages.local_times import to_local
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -19,40 +28,51 @@ if TYPE_CHECKING:
 _DATE = ObjectType(CLASSES["Date"])
 
 
-def read_date(text: str) -> Any:
-    """Return a Date without its zone, because tables compare it with times that have none. Raises `ValueError`."""
-    return parse_temporal(read_time(text).removesuffix("Z"))
+def read_date(text: str, zone: str) -> Any:
+    """Return a Date as a local time, because tables compare it with times that have no zone. Raises `ValueError`."""
+    stored = read_time(text, zone)
+    if zone:
+        try:
+            stored = write_time(to_local(due_time(stored, 0), zone))
+        except OverflowError:
+            raise ValueError("the local time is beyond the year 9999") from None
+    return parse_temporal(stored.removesuffix("Z"))
 
 
-def read_dates(variables: Mapping[str, Any], types: Mapping[str, str]) -> dict[str, Any]:
+def write_date(value: Any, zone: str) -> str:
+    """Return a date and time of FEEL as a Date is stored. Raises `ValueError`."""
+    return read_time(as_text(value), zone)
+
+
+def read_dates(variables: Mapping[str, Any], types: Mapping[str, str], zone: str) -> dict[str, Any]:
     """Return the variables for a decision, in which each Date is a date and time of FEEL."""
     values = dict(variables)
     for name, stored_type in types.items():
         if name in values:
-            values[name] = _apply_type(values[name], stored_type)
+            values[name] = _apply_type(values[name], stored_type, zone)
     return values
 
 
-def read_stored(stored: Stored) -> Any:
+def read_stored(stored: Stored, zone: str) -> Any:
     """Return a variable as FEEL in a decision sees it."""
-    return _apply_type(decode_json(stored.json), stored.type)
+    return _apply_type(decode_json(stored.json), stored.type, zone)
 
 
-def _apply_type(value: Any, stored_type: str) -> Any:
+def _apply_type(value: Any, stored_type: str, zone: str) -> Any:
     value = read_objects(value, stored_type)
     if stored_type == "Date":
-        return _find_dates(value, _DATE)
-    return _find_dates(value, read_object_type(stored_type)) if _DATE.name in stored_type else value
+        return _find_dates(value, _DATE, zone)
+    return _find_dates(value, read_object_type(stored_type), zone) if _DATE.name in stored_type else value
 
 
-def _find_dates(value: Any, known: ObjectType) -> Any:
+def _find_dates(value: Any, known: ObjectType, zone: str) -> Any:
     if type(value) is str and known.name == _DATE.name:
         with suppress(ValueError):
-            return read_date(value)
+            return read_date(value, zone)
     if type(value) is list and not known.has_evident_items:
-        return [_find_dates(item, known.find_item(position)) for position, item in enumerate(value)]
+        return [_find_dates(item, known.find_item(position), zone) for position, item in enumerate(value)]
     if type(value) is dict and not known.has_evident_items:
-        return {key: _find_dates(item, known.find_item(key)) for key, item in value.items()}
+        return {key: _find_dates(item, known.find_item(key), zone) for key, item in value.items()}
     return value
 
 
@@ -72,5 +92,5 @@ def to_java(value: Any, type_ref: str, context: Context) -> Any:
             return int(value) if type_ref == "integer" else Long(value)
         case "date and time":
             with suppress(ValueError):
-                return Date(read_iso(read_time(as_text(value))))
+                return Date(read_iso(write_date(value, context.clock_zone)))
     return decode_json(encode_json(value))

@@ -23,6 +23,11 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import Decision
 
 
+def select_zone(decision: Decision, zone: str) -> str:
+    """Return the cluster's zone if a decision has its dates in it, whichever kind of process calls it."""
+    return zone if decision.file.is_camunda7 else ""
+
+
 def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | None = None) -> Evaluation:
     """Evaluate a decision within the context's budget. The context's variables stay as they are.
 
@@ -34,6 +39,7 @@ def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | No
     # JUEL in a decision reads those too, and has no execution.
     host = context.host
     typed = DecisionHost(context, host, given, types or {}, {})
+    zone = context.clock_zone = select_zone(decision, context.zone)
     try:
         for current in list_in_order(decision):
             evaluated[current] = found = EvaluatedDecision(current)
@@ -50,7 +56,7 @@ def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | No
             if isinstance(logic := current.logic, Table):
                 found.result = apply_table(logic, found, context)
             else:
-                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref)
+                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref, zone)
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *[values for _, values in found.matches]], context)
             if current.file.is_camunda7 and current is not decision:
@@ -64,11 +70,12 @@ def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | No
             check_size([found.inputs, *[values for _, values in found.matches]], context)
             found.before_failure = TableTrace(inputs=found.inputs, matches=found.matches)
         found.result, found.inputs, found.matches = None, [], []
-        return Evaluation(list(evaluated.values()), failure)
+        return Evaluation(list(evaluated.values()), failure, zone)
     finally:
         context.variables = given
         context.host = host
-    return Evaluation(list(evaluated.values()))
+        context.clock_zone = ""
+    return Evaluation(list(evaluated.values()), "", zone)
 
 
 def list_in_order(decision: Decision) -> list[Decision]:

@@ -28,10 +28,14 @@ class EvaluatedDecision(TableTrace):
 
 @dataclass(frozen=True, slots=True)
 class Evaluation:
-    """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed."""
+    """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed.
+
+    Their dates without an offset are in `zone`.
+    """
 
     decisions: list[EvaluatedDecision]
     failure: str = ""
+    zone: str = ""
 
     @property
     def result(self) -> Any:

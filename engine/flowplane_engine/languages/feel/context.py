@@ -21,13 +21,26 @@ class Context:
         variables: The variables by name, with values as `decode_json` makes them.
         now_ms: The time that `now()` gives, in milliseconds since 1970.
         platform: The value of the name `camunda`, unless a variable has that name.
+        zone: The time zone of Camunda 7's models, or "" for UTC. FEEL itself has `clock_zone`.
         steps: How many items, loop iterations and calls are allowed.
         size: How many bytes of text and lists may be created, roughly.
         depth: How deeply functions may call each other.
         pattern_seconds: How long regular expressions may take, all together.
     """
 
-    __slots__ = ("depth", "host", "notes", "now_ms", "pattern_seconds", "platform", "size", "steps", "variables")
+    __slots__ = (
+        "clock_zone",
+        "depth",
+        "host",
+        "notes",
+        "now_ms",
+        "pattern_seconds",
+        "platform",
+        "size",
+        "steps",
+        "variables",
+        "zone",
+    )
 
     outer = None
 
@@ -36,6 +49,7 @@ class Context:
         variables: Mapping[str, Any],
         now_ms: int,
         platform: Mapping[str, Any] | None = None,
+        zone: str = "",
         *,
         steps: int = _STEPS,
         size: int = _SIZE,
@@ -45,6 +59,9 @@ class Context:
         self.variables = variables
         self.now_ms = now_ms
         self.platform = platform
+        self.zone = zone
+        # The zone of `now()` and `today()`, which only a decision of Camunda 7 has.
+        self.clock_zone = ""
         self.steps = steps
         self.size = size
         self.depth = depth

@@ -14,7 +14,7 @@ import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
-from flowplane_engine.languages.juel.moments import format_moment, write_iso
+from flowplane_engine.languages.juel.moments import format_moment, in_zone, to_millis, write_iso
 from flowplane_engine.languages.juel.values import (
     Date,
     Float,
@@ -109,7 +109,7 @@ def _write(value: Any, context: Context) -> str:
         case dict():
             text = "{" + ", ".join([f"{key}={_write(item, context)}" for key, item in value.items()]) + "}"
         case Date():
-            text = format_moment(value.moment, "EEE MMM dd HH:mm:ss 'UTC' y")
+            text = format_moment(in_zone(to_millis(value.moment), context.zone), "EEE MMM dd HH:mm:ss z y")
         case datetime():
             text = write_iso(value)
         case Json():

@@ -1,13 +1,14 @@
-"""Reads and writes points in time. They are always in UTC."""
+"""Reads and writes points in time. A Date is in UTC, and a DateTime has the offset of the cluster's zone."""
 
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, timezone
 from functools import partial
 from typing import Final
 
 from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.feel.days import load_zone
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)
@@ -17,6 +18,14 @@ _PATTERN_PART: Final = re.compile(r"''|'(?:[^']|'')*+'?|([A-Za-z])\1*")
 def from_millis(millis: int) -> datetime:
     """Return the time that is this many milliseconds after 1970 began."""
     return EPOCH + millis * _MILLISECOND
+
+
+def in_zone(millis: int, zone: str) -> datetime:
+    """Like `from_millis`, with a zone's offset. Python would compare two times of one zone by their local times."""
+    if not zone:
+        return from_millis(millis)
+    local = from_millis(millis).astimezone(load_zone(zone))
+    return local.replace(tzinfo=timezone(local.utcoffset() or timedelta(), local.tzname() or zone), fold=0)
 
 
 def to_millis(moment: datetime) -> int:
@@ -48,7 +57,10 @@ def _format_part(moment: datetime, found: re.Match[str]) -> str:
         return part[1:].removesuffix("'").replace("''", "'")
     # Python keeps the C locale for times, so these names are English.
     names = {"yy": "%y", "YY": "%y", "MMM": "%b", "MMMM": "%B", "E": "%a", "EEE": "%a", "EEEE": "%A", "a": "%p"}
-    names |= {"Z": "+0000", "ZZ": "+00:00", "z": "UTC"}
+    names |= {"Z": "%z", "z": "%Z"}
+    if part == "ZZ":
+        offset = moment.strftime("%z")
+        return f"{offset[:3]}:{offset[3:5]}"
     if part in names:
         return moment.strftime(names[part])
     if part.startswith("S"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from datetime import datetime
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -197,7 +197,7 @@ def to_plain(value: Any) -> Any:
         case Date():
             return write_iso(value.moment)
         case datetime():
-            return write_iso(value)
+            return write_iso(value.astimezone(UTC))
         case TypedList():
             return [to_plain(item) for item in value]
         case TypedMap():

@@ -35,7 +35,7 @@ from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access, describe_outcome, read_parameters
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import TRACEPARENT
-from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
+from flowplane_engine.protocol.camunda7.names import TIME_ZONE, UNKNOWN_KEY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Route
 from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, Dialect
@@ -145,6 +145,7 @@ class Camunda7Service:
         content: bytes,
     ) -> Reply[HttpResponse]:
         TRACEPARENT.set(head.traceparent)
+        TIME_ZONE.set(self._cluster.node.first_replica.state.controls.time_zone)
         request = Camunda7Request(self._cluster, head, found.names, parameters, scopes, content)
         route = found.route
         try:

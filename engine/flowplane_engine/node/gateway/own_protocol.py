@@ -12,6 +12,7 @@ import msgspec
 
 from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.commands.task_work import TaskWork
+from flowplane_engine.core.commands.time_zone import ZonePreview
 from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.records.attachment_rows import Attachment
 from flowplane_engine.core.records.changes import FileOrigin
@@ -395,6 +396,19 @@ class NewLimits(OwnMessage):
     """Some of `core.limits.memory_limits.Limits`; 0 restores a default."""
 
     limits: dict[str, int]
+
+
+class NewTimeZone(OwnMessage):
+    """The time zone of Camunda 7's models, or "" for none."""
+
+    zone: str
+    preview_id: str = ""
+
+
+class TimeZoneOutcome(OwnMessage):
+    """What a change of the time zone does."""
+
+    preview: ZonePreview
 
 
 class NewJobLimit(OwnMessage):

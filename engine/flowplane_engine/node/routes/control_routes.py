@@ -30,6 +30,7 @@ from flowplane_engine.node.routes import (
     import_routes,
     job_limit_routes,
     model_routes,
+    time_zone_routes,
     upload_routes,
 )
 from flowplane_engine.node.routes import control_schemas as schemas
@@ -82,6 +83,7 @@ def list_routes() -> list[Route[GatewayRequest]]:
         *upload_routes.route.routes,
         *job_limit_routes.route.routes,
         *cluster_variable_routes.route.routes,
+        *time_zone_routes.route.routes,
         *import_routes.read.routes,
         *import_routes.change.routes,
     ]

@@ -87,7 +87,7 @@ def _add_processes(engine: Engine, files: list[SourceFile]) -> None:
 
 
 def try_trees(
-    files: list[SourceFile], earlier_ids: set[str], trees: list[Tree], limits: Limits, now: int
+    files: list[SourceFile], earlier_ids: set[str], trees: list[Tree], limits: Limits, now: int, zone: str
 ) -> list[Outcome]:
     """Stage trees in an engine of their own, in any thread. Raises `Refused`.
 
@@ -96,6 +96,7 @@ def try_trees(
     engine = Engine()
     engine.set_time(now)
     engine.set_limits({"instance_megabytes": limits.instance_megabytes})
+    engine.set_time_zone(zone)
     earlier = [file for file in files if any(it.id in earlier_ids for it in file.definitions)]
     _add_processes(engine, earlier)
     engine.imports.open_import(_TRIAL, b"", 1)

@@ -129,6 +129,9 @@ class ImportProgress(TypedDict):
         Opaque, about("What the client has stored with the import, in order to continue it.", nullable=True)
     ]
     deployment_ids: Annotated[list[str], about("Camunda 7's ids of the deployments that were imported.")]
+    time_zone: NotRequired[
+        Annotated[str | None, about("That of the cluster's Camunda 7 models, if one is chosen. From engine 1.10.0 on.")]
+    ]
     staged_count: Annotated[int, about("The top-level instances that are copied, and do not run here yet.")]
     moved_count: Annotated[int, about("The top-level instances that run in the cluster.")]
     returning_count: Annotated[int, about("These stay in the source, which has yet to activate them.")]

@@ -62,6 +62,7 @@ class ImportSteps:
             "phase": status.phase if status else None,
             "source": msgspec.Raw(first.source or b"null"),
             "deployment_ids": first.deployment_ids,
+            "time_zone": self._node.first_replica.state.controls.time_zone or None,
             "staged_count": counts[TreeState.STAGED],
             "moved_count": counts[TreeState.MOVED],
             "returning_count": counts[TreeState.RETURNING],
@@ -172,7 +173,9 @@ class ImportSteps:
             trees = await self._mark_taken_ids(trees)
         limits = replica.partition.memory_limits.find_limits(controls)
         trial = import_documents.read_files(files), earlier, trees, limits, replica.partition.read_ms()
-        return await asyncio.get_running_loop().run_in_executor(READER, import_documents.try_trees, *trial)
+        return await asyncio.get_running_loop().run_in_executor(
+            READER, import_documents.try_trees, *trial, controls.time_zone
+        )
 
     async def _settle_after(self, decision: commands.Command) -> schemas.ImportProgress:
         await self._run(decision)

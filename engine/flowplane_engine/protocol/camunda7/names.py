@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextvars import ContextVar
 from functools import lru_cache
 from typing import Any, Final
 
@@ -21,6 +22,9 @@ CANDIDATES_PATH: Final = "/external-task/candidates/{id}"
 FORMER_IDS_PATH: Final = "/former-ids/{id}"
 # Here a node reads the details of a failure, which its client gets as plain text.
 LOGGED_DETAILS_PATH: Final = "/logged-details/{id}"
+
+# The cluster's zone, for a time without an offset. Whoever begins the work on a request sets it.
+TIME_ZONE: Final = ContextVar("time zone", default="")
 
 _KEY: Final = re.compile("[1-9][0-9]{0,17}")
 
@@ -41,7 +45,7 @@ def write_definition_id(model_id: str, version: int, key: int) -> str:
 def read_date(given: Any) -> str:
     """Return a client's time as the engine stores it. Raises `ValueError`, whose text says what it expects."""
     # The JavaScript client writes its zone as "UTC+00:00".
-    return read_time(re.sub("(UTC|GMT)(?=[-+])", "", str(given)))
+    return read_time(re.sub("(UTC|GMT)(?=[-+])", "", str(given)), TIME_ZONE.get())
 
 
 def write_date(stored: str) -> str:

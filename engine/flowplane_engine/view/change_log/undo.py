@@ -34,6 +34,7 @@ _EFFECTS: Final[dict[str, str]] = {
     "delete_cluster_variable": "The variable is deleted. Running instances may take another path, or get an incident.",
     "delete_job_limit": "Workers can take all waiting jobs at once.",
     "pause_process": "The jobs and timers of the process wait until somebody resumes it.",
+    "set_time_zone": "Timer start events get other due times, which the time zone's own preview shows.",
     "change_retention": "A shorter period deletes what is older, and a longer one brings nothing back.",
     "change_connectors": "While connectors are on, waiting jobs are called at once.",
     "set_performance_settings": "Another split variable deletes the sums of the present split.",
@@ -227,6 +228,7 @@ def _plan_setting(change: Change, current: Fields | None, wanted: Fields) -> Und
         ),
         ChangeKind.PROCESS_PAUSE: _make_step("pause_process" if whole.get("is_paused") else "resume_process", subject),
         ChangeKind.LIMITS: _make_step("set_engine_limits", body=changed),
+        ChangeKind.TIME_ZONE: _make_step("set_time_zone", body=whole),
         ChangeKind.RETENTION: _make_step("change_retention", body=changed),
         ChangeKind.CONNECTORS: _make_step("change_connectors", body=whole),
         ChangeKind.MONITOR: _make_step(

@@ -1,4 +1,4 @@
-"""Stores the records of Camunda 7's deployments, and the cluster's tenant id."""
+"""Stores the records of Camunda 7's deployments, and the cluster's tenant id and time zone."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ def apply_event(database: sqlite3.Connection, event: e.Event) -> None:
     """Store one of the `EVENTS`."""
     if isinstance(event, e.ControlsChanged):
         database.execute("REPLACE INTO tenant VALUES (1, ?)", (event.controls.tenant_id,))
+        database.execute("REPLACE INTO time_zone VALUES (1, ?)", (event.controls.time_zone,))
     elif isinstance(event, e.DeploymentRecorded):
         other_files = to_json([file.name for file in event.files if not file.versions])
         row = event.key, event.name, event.source, event.time, other_files
@@ -40,3 +41,8 @@ def list_changes(database: sqlite3.Connection, tables: Tables) -> list[e.Event]:
 def read_tenant(database: sqlite3.Connection) -> str:
     """Return the cluster's tenant id, or ""."""
     return next((str(tenant_id) for (tenant_id,) in database.execute("SELECT id FROM tenant")), "")
+
+
+def read_time_zone(database: sqlite3.Connection) -> str:
+    """Return the time zone of Camunda 7's models, or ""."""
+    return next((str(zone) for (zone,) in database.execute("SELECT name FROM time_zone")), "")

@@ -69,7 +69,7 @@ class Waits:
             e.JobRetriesUpdated: self._update_retries,
             e.JobDeadlineUpdated: lambda event: self._set_due(event.key, event.deadline),
             e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
-            e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
+            e.TimerRepeated: self._repeat_timer,
             e.TimerHeld: self._hold_timer,
             e.HoldReleased: self._free_timer,
             e.HoldEnded: self._free_timer,
@@ -218,6 +218,11 @@ class Waits:
 
     def _set_due(self, key: int, due: int) -> None:
         self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
+
+    def _repeat_timer(self, event: e.TimerRepeated) -> None:
+        self._set_due(event.key, event.due)
+        if event.interval:
+            self._execute("UPDATE waits SET name = ? WHERE key = ?", (_cut(event.interval), event.key))
 
     def _hold_timer(self, event: e.TimerHeld) -> None:
         # A timer that gives late work its time is no problem, and shows when that time ends.

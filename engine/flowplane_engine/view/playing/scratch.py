@@ -57,7 +57,7 @@ def make_engine(versions: Versions) -> Engine:
     engine.apply_all(
         [
             e.ClusterVariablesSet(SetClusterVariables(versions.cluster_variables, is_complete=True)),
-            e.ControlsChanged(Controls(tenant_id=versions.tenant_id)),
+            e.ControlsChanged(Controls(tenant_id=versions.tenant_id, time_zone=versions.time_zone)),
         ]
     )
     return engine
@@ -156,6 +156,7 @@ class Deployment:
         versions.resources += resources
         versions.cluster_variables = found.cluster_variables
         versions.tenant_id = found.tenant_id
+        versions.time_zone = found.time_zone
         versions.is_complete &= found.is_complete
         self._called_bytes += sum(len(it.xml) for it in processes) + sum(len(it.content) for it in resources)
         return [

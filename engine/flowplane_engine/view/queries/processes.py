@@ -21,6 +21,7 @@ from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
 from flowplane_engine.view.history.definitions import is_camunda7
+from flowplane_engine.view.history.deployments import read_time_zone
 from flowplane_engine.view.history.sums.periods import PERIODS
 from flowplane_engine.view.history.sums.store import Sums, read_sums
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -254,5 +255,5 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
 def _list_warnings(request: ViewRequest, key: int) -> list[schemas.ProcessWarning]:
     model = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (key,)).fetchone()
     found = _find_warnings(*model, is_camunda7(request.database, key))
-    warnings = drop_provided(found, request.view.follower.cluster_variables.platform)
+    warnings = drop_provided(found, request.view.follower.cluster_variables.platform, read_time_zone(request.database))
     return [{"element_id": it.element_id, "code": it.code, "message": it.message} for it in warnings]

@@ -137,7 +137,7 @@ def test_a_message_correlates_by_the_business_key_or_else_the_instance(business_
 def test_only_seven_fields_are_read_as_quartz_reads_them(cycle, day):
     scenario = Camunda7(model(timer("startEvent", cycle)))
     assert write_time(scenario.engine.next_due()) == f"{day}T09:00:00.000Z"
-    assert bool(scenario.deployed[0].warnings) == (len(cycle.split()) == 6)
+    assert any(it.code == "NOT_PORTABLE" for it in scenario.deployed[0].warnings) == (len(cycle.split()) == 6)
 
 
 @pytest.mark.parametrize(("years", "starts"), [("2020", 0), ("2027,2028", 2)])

@@ -8,7 +8,7 @@ from flowplane_engine.languages.feel import EvaluationError
 from tests.languages.juel.examples import FAILURES, RESULTS
 from tests.languages.juel.generator import generate
 from tests.languages.juel.harness import LIST, VARIABLES, compute
-from tests.servers.camunda7 import running_camunda7
+from tests.servers.camunda7 import TIME_ZONE, decode_java, running_camunda7
 
 pytestmark = pytest.mark.servers
 
@@ -65,14 +65,15 @@ def ask_camunda(camunda, texts):
         variables = {name: write_variable(*it) for name, it in (VARIABLES | {"texts": (batch, LIST)}).items()}
         started = camunda.post("/process-definition/key/probe/start", json={"variables": variables})
         assert started.is_success, started.text
-        found = camunda.get(f"/process-instance/{started.json()['id']}/variables?deserializeValues=false").json()
+        response = camunda.get(f"/process-instance/{started.json()['id']}/variables?deserializeValues=false")
+        found = {name: decode_java(camunda, variable) for name, variable in response.json().items()}
         for position in range(len(batch)):
             yield read_result(found.get(f"result{position}")), found.get(f"error{position}", {}).get("value")
 
 
 def ask_ours(text):
     try:
-        return normalize(*compute(text))
+        return normalize(*compute(text, zone=TIME_ZONE))
     except EvaluationError:
         return None
 

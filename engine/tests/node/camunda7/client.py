@@ -1,13 +1,18 @@
 """A plain client of /engine-rest, and small models of Camunda 7."""
 
+import json
+import re
 import time
 import uuid
+from datetime import UTC, datetime
+from functools import partial
 from itertools import pairwise
 
 import httpx
-from tests.node.rest.client import result_of
+from tests.servers.camunda7 import TIME_ZONE, decode_java
 
 NAMESPACES = 'xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:camunda="http://camunda.org/schema/1.0/bpmn"'
+LOCAL_TIME = re.compile(r'"(\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}\+0[12]00)"')
 AS_JSON = {"serializationDataFormat": "application/json"}
 
 
@@ -72,13 +77,22 @@ def decision(name):
         <literalExpression><text>1</text></literalExpression></decision></definitions>""".encode()
 
 
-class Api:
-    """Calls /engine-rest. With `retries`, it repeats a request that gets 503."""
+def _write_in_utc(found):
+    moment = datetime.fromisoformat(found[1]).astimezone(UTC)
+    return f'"{moment.replace(tzinfo=None).isoformat(timespec="milliseconds")}+0000"'
 
-    def __init__(self, port, *, scheme="http", retries=False, **options):
+
+class Api:
+    """Calls /engine-rest. With `retries`, it repeats a request that gets 503.
+
+    Its results have their times in UTC, as a node writes them. With `decodes_java`, their Objects are in JSON too.
+    """
+
+    def __init__(self, port, *, scheme="http", retries=False, decodes_java=False, **options):
         self.url = f"{scheme}://127.0.0.1:{port}/engine-rest"
         self.http = httpx.Client(base_url=self.url, timeout=100, trust_env=False, **{"verify": False, **options})
         self._retries = retries
+        self._decode = partial(decode_java, self.http) if decodes_java else None
 
     def __enter__(self):
         return self
@@ -94,14 +108,18 @@ class Api:
                 return response
             time.sleep(0.05)
 
+    def _read(self, response):
+        assert response.is_success, response.text
+        return json.loads(LOCAL_TIME.sub(_write_in_utc, response.text) or "null", object_hook=self._decode)
+
     def get(self, path, **parameters):
-        return result_of(self.send("GET", path, params=parameters))
+        return self._read(self.send("GET", path, params=parameters))
 
     def post(self, path, **members):
-        return result_of(self.send("POST", path, json=members))
+        return self._read(self.send("POST", path, json=members))
 
     def put(self, path, **members):
-        return result_of(self.send("PUT", path, json=members))
+        return self._read(self.send("PUT", path, json=members))
 
     def status(self, path, **members):
         return self.send("POST", path, json=members).status_code
@@ -109,13 +127,17 @@ class Api:
     def ids(self, path, **parameters):
         return {item["id"] for item in self.get(path, **parameters)}
 
+    def choose_zone(self, zone=TIME_ZONE):
+        """Give a node's cluster a time zone, by default that of the tests' Camunda 7."""
+        return self.post(self.url.replace("/engine-rest", "/view/v1/time-zone"), time_zone=zone)
+
     def deploy(self, content, file_name="model.bpmn"):
         return self.deploy_files({file_name: content})
 
     def deploy_files(self, files, **options):
         parts = {name: (name, content) for name, content in files.items()}
         fields = {name.replace("_", "-"): value for name, value in options.items()}
-        return result_of(self.send("POST", "deployment/create", files=parts, data=fields))
+        return self._read(self.send("POST", "deployment/create", files=parts, data=fields))
 
     def start(self, name, business_key=None, variables=None):
         return self.post(f"process-definition/key/{name}/start", businessKey=business_key, variables=variables)["id"]

@@ -20,6 +20,7 @@ def node(tmp_path_factory, issuer):
 @pytest.fixture(scope="package")
 def ours(node, issuer):
     with Api(node.port, retries=True, headers={"authorization": f"Bearer {issuer.token(lifetime=36_000)}"}) as api:
+        api.choose_zone()
         yield api
 
 
@@ -33,5 +34,5 @@ def api(request):
     if request.param == "ours":
         yield request.getfixturevalue("ours")
     else:
-        with running_camunda7() as client, Api(client.base_url.port) as api:
+        with running_camunda7() as client, Api(client.base_url.port, decodes_java=True) as api:
             yield api

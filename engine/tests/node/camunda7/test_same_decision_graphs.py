@@ -4,14 +4,14 @@ import pytest
 from tests.node.camunda7.client import Api, values
 from tests.node.camunda7.decision_graphs import generate_graph, generate_variables
 from tests.seeds import sample
-from tests.servers.camunda7 import JAVA_SERIALIZATION, running_camunda7
+from tests.servers.camunda7 import running_camunda7
 
 pytestmark = pytest.mark.servers
 
 
 @pytest.fixture(scope="module")
 def theirs():
-    with running_camunda7(JAVA_SERIALIZATION) as client, Api(client.base_url.port) as api:
+    with running_camunda7() as client, Api(client.base_url.port, decodes_java=True) as api:
         yield api
 
 

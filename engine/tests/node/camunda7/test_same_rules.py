@@ -1,10 +1,12 @@
 """Rules in which Camunda 7.24.0 differs from Camunda 8. In the suite `servers`, it must pass these tests too."""
 
 from datetime import UTC, datetime
+from zoneinfo import ZoneInfo
 
 import pytest
 from tests.core.camunda7.build import chain, decisions, external, line, listener, node, parameters, repeat, table, tag
 from tests.node.camunda7.client import REVIEW, model, values
+from tests.servers.camunda7 import TIME_ZONE
 
 SET_FRAUD = "execution.setVariable('fraud', true)"
 
@@ -42,13 +44,13 @@ def test_a_column_without_an_expression_tests_its_input_variable(api, name, tier
 @pytest.mark.parametrize(
     ("text", "ending"),
     [
-        ("R/2024-01-01T06:00:00Z/P1M", "-01T06:00:00.000+0000"),
-        ("R/2024-01-31T06:00:00Z/P1M", "-28T06:00:00.000+0000"),
-        ("R/2024-07-01T03:00:00+02:00/P7D", "T01:00:00.000+0000"),
-        ("R3/P1D/2140-01-04T00:00:00Z", "2140-01-01T00:00:00.000+0000"),
-        ("R/P1M/2140-01-04T00:00:00Z", "-04T00:00:00.000+0000"),
-        ("R/2024-01-01T06:00:00Z/2024-01-02T06:00:00Z", "T06:00:00.000+0000"),
-        ("R1/2024-01-01T06:00:00Z/P100Y", "2124-01-01T06:00:00.000+0000"),
+        ("R/2024-01-01T06:00:00Z/P1M", "-01T07:00:00"),
+        ("R/2024-01-31T06:00:00Z/P1M", "-28T07:00:00"),
+        ("R/2024-07-01T04:00:00+02:00/P7D", "T04:00:00"),
+        ("R3/P1D/2140-01-04T00:00:00Z", "2140-01-01T01:00:00"),
+        ("R/P1M/2140-01-04T00:00:00Z", "-04T01:00:00"),
+        ("R/2024-01-01T06:00:00Z/2024-01-02T06:00:00Z", "T07:00:00"),
+        ("R1/2024-01-01T06:00:00Z/P100Y", "2124-01-01T07:00:00"),
     ],
 )
 def test_a_cycle_with_a_start_or_an_end_waits_for_its_next_time(api, name, text, ending):
@@ -57,8 +59,9 @@ def test_a_cycle_with_a_start_or_an_end_waits_for_its_next_time(api, name, text,
 
     (job,) = api.get("job", processInstanceId=api.start(name))
 
-    assert job["dueDate"].endswith(ending)
-    assert datetime.fromisoformat(job["dueDate"]) > started_at
+    due = datetime.fromisoformat(job["dueDate"]).astimezone(ZoneInfo(TIME_ZONE))
+    assert f"{due:%FT%T}".endswith(ending)
+    assert due > started_at
 
 
 @pytest.mark.parametrize(

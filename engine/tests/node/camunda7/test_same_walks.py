@@ -22,7 +22,7 @@ pytestmark = pytest.mark.servers
 
 @pytest.fixture(scope="module")
 def theirs():
-    with running_camunda7() as client, Api(client.base_url.port) as api:
+    with running_camunda7() as client, Api(client.base_url.port, decodes_java=True) as api:
         yield api
 
 
@@ -31,6 +31,7 @@ def ours(tmp_path_factory):
     """A walk lists all tasks, so it cannot share the node of the other files."""
     folder = tmp_path_factory.mktemp("walks") / "data"
     with NodeProcess(folder, "--view", "yes", "--partitions", "2") as node, Api(node.port, retries=True) as api:
+        api.choose_zone()
         yield api
 
 

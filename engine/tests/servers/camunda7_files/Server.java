@@ -1,12 +1,20 @@
 package camunda7;
 
+import com.fasterxml.jackson.databind.ObjectMapper;
 import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.io.ObjectInputStream;
+import java.util.Date;
 import org.camunda.bpm.engine.IdentityService;
 import org.camunda.bpm.engine.delegate.DelegateExecution;
 import org.camunda.bpm.engine.impl.context.Context;
+import org.camunda.bpm.engine.impl.util.ClockUtil;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.web.servlet.ServletRegistrationBean;
 import org.springframework.context.annotation.Bean;
 
 /** Camunda 7 with its REST API and Spin. */
@@ -37,6 +45,25 @@ public class Server {
     return new Probe();
   }
 
+  @Bean
+  public ServletRegistrationBean<Decoder> decoder() {
+    return new ServletRegistrationBean<>(new Decoder(), "/decode");
+  }
+
+  /** Writes a value in Java's serialization as JSON, so that a test can compare it with a node's. */
+  public static class Decoder extends HttpServlet {
+    private final ObjectMapper mapper = new ObjectMapper();
+
+    @Override
+    protected void doPost(HttpServletRequest request, HttpServletResponse response) throws IOException {
+      try (var input = new ObjectInputStream(request.getInputStream())) {
+        mapper.writeValue(response.getOutputStream(), input.readObject());
+      } catch (ClassNotFoundException error) {
+        throw new IOException(error);
+      }
+    }
+  }
+
   /** Evaluates many expressions in one instance, which takes far less time than an instance for each. */
   public static class Probe {
     /** Sets the variable resultN or errorN for the expression at position N. */
@@ -50,6 +77,17 @@ public class Server {
           execution.setVariable("error" + position, error.toString());
         }
         position++;
+      }
+    }
+
+    /** Returns when a timer's text is due if the clock shows a time. The calendars are cycle, duration and dueDate. */
+    public Date resolve(String calendar, String text, long now) {
+      var calendars = Context.getProcessEngineConfiguration().getBusinessCalendarManager();
+      ClockUtil.setCurrentTime(new Date(now));
+      try {
+        return calendars.getBusinessCalendar(calendar).resolveDuedate(text);
+      } finally {
+        ClockUtil.reset();
       }
     }
   }

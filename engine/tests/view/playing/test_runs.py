@@ -244,3 +244,12 @@ def test_an_invalid_file_names_its_elements_and_other_bad_input_is_refused(scena
             scenario.run(ORDER, **wrong)
     with pytest.raises(Refused, match="have none"):
         scenario.run(DISCOUNT)
+
+
+def test_a_camunda7_timer_counts_in_the_clusters_time_zone(scenario):
+    date = camunda7.tag("timerEventDefinition", camunda7.tag("timeDate", "2099-07-01T09:00:00"))
+    scenario.engine.set_time_zone("Europe/Berlin")
+
+    run = scenario.run(camunda7.line(camunda7.node("intermediateCatchEvent", "wait", date)), dialect="camunda7")
+
+    assert [it["due_at"] for it in run["waits"]] == ["2099-07-01T07:00:00Z"]

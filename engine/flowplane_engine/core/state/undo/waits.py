@@ -87,6 +87,6 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     **dict.fromkeys(_CHANGING_JOBS, _plan_fields(*_JOB_FIELDS)),
     e.JobActivated: _plan_fields("due", "is_active", "worker", "lease"),
     e.JobLeased: _plan_lease,
-    e.TimerRepeated: _plan_fields("due", "repetitions"),
+    e.TimerRepeated: _plan_fields("due", "repetitions", "interval"),
     e.ConditionScheduled: _plan_fields("due", "element"),
 }

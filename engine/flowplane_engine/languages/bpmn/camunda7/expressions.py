@@ -5,13 +5,14 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from flowplane_engine.languages.bpmn.assignments import read_names, write_time
+from flowplane_engine.languages.bpmn.assignments import read_names, read_time, write_time
 from flowplane_engine.languages.bpmn.dialects import parse_version
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.times import respell
-from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text, due_time
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.evaluation import MissingVariable
+from flowplane_engine.languages.local_times import add_as_joda, find_due
 
 # Camunda 7 has no correlation keys. With this one, the other interfaces can send a message to an instance too.
 CORRELATION_KEY = JuelExpression(
@@ -56,12 +57,15 @@ class TaskDate(JuelExpression):
     """The due date or follow-up date of a user task."""
 
     def evaluate(self, context: Context, *expected: str) -> Any:
-        """Return the value. A duration counts from now."""
+        """Return the value. A duration counts from now, and a time without an offset is in the cluster's zone."""
         value = super().evaluate(context, *expected)
-        if isinstance(value, str) and value.startswith("P"):
-            # An invalid duration is reported with the task's other attributes.
+        if isinstance(value, str):
+            # An invalid text is reported with the task's other attributes.
             with suppress(ValueError, OverflowError):
-                return write_time(due_time(respell(value), context.now_ms))
+                if value.startswith("P"):
+                    return write_time(find_due(respell(value), context.now_ms, context.zone, add_as_joda))
+                if context.zone:
+                    return read_time(value, context.zone)
         return value
 
 

@@ -37,13 +37,14 @@ def _parse(value: Any) -> Any:
 @builtin("now()", takes_context=True)
 def now(context: Context) -> DateTime:
     """Return the time of the context, in UTC."""
-    return at_ms(context.now_ms)
+    moment = at_ms(context.now_ms)
+    return DateTime.from_utc(moment.position, context.clock_zone) if context.clock_zone else moment
 
 
 @builtin("today()", takes_context=True)
 def today(context: Context) -> Date:
     """Return the date of the context, in UTC."""
-    return Date(at_ms(context.now_ms).day)
+    return Date(now(context).day)
 
 
 @builtin("date(from: string|date|date and time)")

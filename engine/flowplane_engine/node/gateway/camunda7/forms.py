@@ -11,6 +11,7 @@ from flowplane_engine.languages.feel import Context, EvaluationError, decode_jso
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
 from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.protocol.camunda7.names import TIME_ZONE
 from flowplane_engine.protocol.camunda7.variables import TypedValue, read_value
 
 if TYPE_CHECKING:
@@ -24,19 +25,21 @@ _TYPES: Final = {"string": "String", "enum": "String", "long": "Long", "boolean"
 _DAY: Final = re.compile(rb'^"(\d\d)/(\d\d)/(\d{4})"$')
 
 
-def read_form(element: Element | None, visible: bytes, now: int) -> tuple[bytes, dict[str, str]]:
+def read_form(element: Element | None, visible: bytes, now: int, zone: str) -> tuple[bytes, dict[str, str]]:
     """Return the visible variables with the default of each field that has none, and the types of these defaults."""
+    TIME_ZONE.set(zone)
     values = split(visible)
     types = {}
     for field in _list_fields(element):
         if field.id not in values:
-            values[field.id] = _convert(field, _evaluate_default(visible, field, now))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, now, zone))
             types[field.id] = _TYPES[field.type]
     return join(values), types
 
 
-def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: int) -> bytes:
+def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: int, zone: str) -> bytes:
     """Return the variables that a submission writes. Raises `Refused`."""
+    TIME_ZONE.set(zone)
     plain, attached = detach_types(submitted)
     values = split(plain)
     types = attached or {}
@@ -49,7 +52,7 @@ def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: 
         if field.id in values:
             values[field.id] = given
         elif field.default is not None:
-            values[field.id] = _convert(field, _evaluate_default(visible, field, now))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, now, zone))
         else:
             continue
         types[field.id] = _TYPES[field.type]
@@ -62,11 +65,11 @@ def _list_fields(element: Element | None) -> Sequence[FormField]:
     return element.camunda7.fields
 
 
-def _evaluate_default(visible: bytes, field: FormField, now: int) -> bytes:
+def _evaluate_default(visible: bytes, field: FormField, now: int, zone: str) -> bytes:
     if field.default is None:
         return b"null"
     try:
-        return field.default.evaluate_stored(Context(decode_json(visible), now)).json
+        return field.default.evaluate_stored(Context(decode_json(visible), now, zone=zone)).json
     except EvaluationError as error:
         raise invalid_argument(f"The default of the form field {field.id!r} has failed: {error}") from None
 

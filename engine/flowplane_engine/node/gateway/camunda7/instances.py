@@ -122,7 +122,8 @@ def start(partition: Partition, call: Camunda7Call, command: Start) -> Found:
     given = call.variables
     if command.is_from_form:
         event = engine.find_process(command.process_id, command.process_key).root.start
-        given = submit_form(event, NO_VARIABLES, given, partition.read_ms())
+        zone = partition.engine.state.controls.time_zone
+        given = submit_form(event, NO_VARIABLES, given, partition.read_ms(), zone)
     return Found(partition.begin(start_and_describe, given))
 
 
@@ -162,7 +163,8 @@ def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariab
         raise Refused(reason, RpcStatus.PERMISSION_DENIED)
     types = visible_types(scope)
     if command.of_form:
-        variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms())
+        zone = partition.engine.state.controls.time_zone
+        variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms(), zone)
         types |= of_defaults
     elif command.is_local and not command.of_task and not _is_scope(scope):
         variables = NO_VARIABLES
@@ -199,7 +201,8 @@ def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTas
     instance = scope.process_instance
     variables = call.variables
     if command.is_from_form:
-        variables = submit_form(scope.element, visible_json(scope), variables, partition.read_ms())
+        zone = partition.engine.state.controls.time_zone
+        variables = submit_form(scope.element, visible_json(scope), variables, partition.read_ms(), zone)
     change = partition.begin(engine.complete_user_task, call.key, variables, is_finishing=True)
     if not command.returns_variables:
         return reply_after_listeners(partition, change, NO_CONTENT)

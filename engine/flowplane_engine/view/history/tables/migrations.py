@@ -230,6 +230,8 @@ MIGRATIONS: Final = {
             "CREATE INDEX IF NOT EXISTS held_backlogs ON waits (kind) WHERE kind = 'message' AND state = 'held'",
         )
     ),
+    # See `view.history.deployments`. It has at most one row.
+    97: Migration(tables={"time_zone": "(number INTEGER PRIMARY KEY, name TEXT)"}),
     98: Migration(shared_variables.TABLES, statements=shared_variables.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))

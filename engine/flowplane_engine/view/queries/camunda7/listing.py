@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
+from flowplane_engine.protocol.camunda7.names import TIME_ZONE
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
-from flowplane_engine.view.history.deployments import read_tenant
+from flowplane_engine.view.history.deployments import read_tenant, read_time_zone
 from flowplane_engine.view.queries.camunda7.empty_values import is_ignored_member, is_ignored_parameter
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
 from flowplane_engine.view.queries.camunda7.ids import show_former_ids
@@ -305,6 +306,7 @@ def _take_order(listing: Listing, query: Json) -> list[tuple[str, str]]:
 
 
 def _compile(listing: Listing, request: ViewRequest, query: Json, values: Bindings) -> str:
+    TIME_ZONE.set(read_time_zone(request.database))
     is_of_tenant = take_tenant_filters(query, read_tenant(request.database))
     conditions = [listing.where, *compile_group(query, listing.filters, values).values()]
     if not is_of_tenant:

@@ -16,6 +16,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Json, Page
 from flowplane_engine.view.history.definitions import is_camunda7
+from flowplane_engine.view.history.deployments import read_time_zone
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.decisions import schemas
@@ -80,7 +81,8 @@ async def try_decision(request: ViewRequest, body: schemas.DecisionInputs) -> sc
     if not isinstance(variables, dict):
         raise Refused("The variables must be a JSON object.")
     _, decision = await _load(request)
-    context = Context(variables, request.now, request.view.follower.cluster_variables.platform)
+    platform = request.view.follower.cluster_variables.platform
+    context = Context(variables, request.now, platform, read_time_zone(request.database))
     record = EvaluationRecorder().record(0, decision, evaluate(decision, context))
     return describe_outcome(record.decisions, record.failure)
 

@@ -1,0 +1,67 @@
+"""Takes a waiting cycle of a Camunda 7 model into another time zone.
+
+Design: docs/design/camunda7.md#the-time-zone
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from flowplane_engine.languages.bpmn.cron import is_cron, is_hourly, next_occurrence
+from flowplane_engine.languages.bpmn.fixed_cycles import find_occurrence, is_fixed, read_fixed
+from flowplane_engine.languages.bpmn.times import attach_zone, has_local_time, read_cycle, split_zone
+from flowplane_engine.languages.feel import due_time
+from flowplane_engine.languages.local_times import DAY_MS, from_local, to_local
+
+_HOUR_MS: Final = 3_600_000
+# No two zones are further apart.
+_MAX_SHIFT_MS: Final = 2 * DAY_MS
+
+
+def move_to_zone(interval: str, due: int, zone: str, now: int, text: str) -> tuple[str, int]:
+    """Return a timer's interval in another zone, and when the occurrence that it waits for is due there.
+
+    The cycle continues after that occurrence, so no earlier one comes again. `text` is the model's cycle, or "" if that
+    is computed. Raises `ValueError` or `OverflowError`.
+    """
+    former, cycle = split_zone(interval)
+    if former == zone:
+        return interval, due
+    if is_cron(cycle):
+        return attach_zone(zone, cycle), _move_cron(cycle, due, former, zone, now)
+    if not is_fixed(cycle):
+        # It names a zone of its own.
+        return interval, due
+    start, period = read_fixed(cycle)
+    length = due_time(period, 0)
+    if max(length, due - now) <= _HOUR_MS:
+        # It is frequent and under way, and would only pause or lose repetitions.
+        return attach_zone(zone, cycle), due
+    # A person may have moved this time, or an import may have brought it from the source's zone.
+    is_regular = find_occurrence(cycle, due - 1, former).due == due
+    moved = due
+    if _is_from_text(start, text, former):
+        cycle = split_zone(read_cycle(text, start - _MAX_SHIFT_MS, is_camunda7=True, zone=zone).interval)[1]
+        if has_local_time(text):
+            moved = from_local(to_local(due, former), zone)
+    # Summer time may shift the occurrence, but by less than half its interval.
+    return attach_zone(zone, cycle), find_occurrence(cycle, moved - length // 2, zone).due if is_regular else due
+
+
+def _is_from_text(start: int, text: str, zone: str) -> bool:
+    """Return whether a stored cycle follows the start or end in a text. After a migration or an import, it may not."""
+    with suppress(ValueError, OverflowError):
+        return text.count("/") > 1 and read_cycle(text, start, is_camunda7=True, zone=zone).due == start
+    return False
+
+
+def _move_cron(text: str, due: int, former: str, zone: str, now: int) -> int:
+    if is_hourly(text) and due - now <= _HOUR_MS:
+        # It runs all day, and would only pause.
+        return due
+    local = to_local(due, former)
+    if next_occurrence(text, local - 1) != local:
+        # A person has moved this time, or an import has brought it from the source's zone.
+        return due
+    return from_local(local, zone)
