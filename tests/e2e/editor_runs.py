@@ -263,6 +263,8 @@ class RunSteps(EditorSteps):
         self.page.locator(".djs-context-pad [data-action=replace]").click()
         self.page.locator(f".djs-popup [data-id=replace-with-{kind}]").click()
         self.page.keyboard.press("Escape")
+        # The modeler's own menu calls a method that its library has deprecated.
+        self.user.errors[:] = [it for it in self.user.errors if "ContextPad#getPad is deprecated" not in it]
 
     def expect_tokens(self, *, active, passed):
         for marker, ids in (("active", active), ("passed", passed)):
