@@ -100,12 +100,18 @@ class SecondFactorMiddleware:
     def process_view(self, request: HttpRequest, view: Callable[..., Any], *_: Any) -> HttpResponse | None:
         """Ask for the factor before any of allauth's pages."""
         page = request.resolver_match.url_name if request.resolver_match else None
-        is_guarded = view.__module__.startswith("allauth.") and page not in _OPEN_PAGES
+        is_guarded = _is_from_allauth(view) and page not in _OPEN_PAGES
         if is_guarded and (can_be_shown(request) or needs_new_sign_in(request)):
             return ask_for_it(request.get_full_path())
         if is_guarded and is_owed_to_organization(request):
             return redirect_to_login(request.get_full_path(), "member_second_factor")
         return None
+
+
+def _is_from_allauth(view: Callable[..., Any]) -> bool:
+    """A page that extends one of allauth's needs the same guard."""
+    origins = view.view_class.__mro__ if hasattr(view, "view_class") else (view,)
+    return any(it.__module__.startswith("allauth.") for it in origins)
 
 
 @receiver(authenticator_added)

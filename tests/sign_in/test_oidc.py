@@ -89,7 +89,7 @@ def claims_of(address, **overrides):
 
 def test_the_first_sign_in_creates_an_account_and_stores_no_claim_or_token(round_trip):
     address = new_address()
-    assert "Create your organization" in round_trip(claims := claims_of(address.upper())).text
+    assert "Welcome to Flowplane" in round_trip(claims := claims_of(address.upper())).text
     user = User.objects.get(email=address)
     assert not user.has_usable_password()
     assert {"account.created", "account.identity_linked"} <= set(committed(lambda: actions_of(user)))
