@@ -128,6 +128,7 @@ QUESTIONS = (
     "instances?process={process_id}&variable=order.customer%3D{variable}",
     "instances/{instance_key}",
     "instances/{instance_key}/timeline",
+    "instances/{instance_key}/conversations",
     "instances/{instance_key}/step",
     "instances/{instance_key}/first-variables",
     "variable-names?process={process_id}&like={request_text}",

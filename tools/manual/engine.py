@@ -30,7 +30,7 @@ _MEANINGS = {
 _WARNINGS = {
     WarningCode.NEEDS_WORKER: "an outbound connector that the engine does not run",
     WarningCode.NEEDS_RUNTIME: "an inbound connector that the engine does not run",
-    WarningCode.CONNECTORS_OFF: "a REST connector or inbound webhook while the cluster's connectors are off",
+    WarningCode.CONNECTORS_OFF: "a REST connector, inbound webhook or AI agent while the cluster does not run it",
     WarningCode.CONNECTOR_SETTING: "a setting with which such a connector cannot run",
     WarningCode.OTHER_PRODUCT: "settings of Flowable or Activiti, or a file for Camunda 7 that is read as Camunda 8",
     WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",

@@ -172,7 +172,7 @@ def connect_parts(
         ask_view = view.request
         commands = serve_history_deletions(replace(commands, note_worker=view.presence.waiting), view.request)
         commands = hold_downloads(commands, view.request, erasures.may_be_undone)
-    commands = warn_while_off(commands, view.runs_connectors)
+    commands = warn_while_off(commands, view.runs_connector)
     rest = RestService(
         commands,
         node,
@@ -185,7 +185,7 @@ def connect_parts(
     camunda7 = Camunda7Routes(node, commands, ask_view, view.presence, verifier, journal, otherwise=rest.route)
     http = ViewRoutes(
         view,
-        ControlRoutes(node, resources, commands, view.runs_connectors, ask_view, LoadReports(node, meter.load)),
+        ControlRoutes(node, resources, commands, view.runs_connector, ask_view, LoadReports(node, meter.load)),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,

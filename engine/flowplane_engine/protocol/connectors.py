@@ -1,4 +1,4 @@
-"""What a node and its view tell each other for REST connectors and inbound webhooks."""
+"""What a node and its view tell each other for the built-in connectors."""
 
 from __future__ import annotations
 
@@ -6,9 +6,21 @@ from typing import Final
 
 import msgspec
 
+from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
+
 # In a node's data folder: the cluster is older than the connectors, or a copy. They are off until a person chooses.
 OFF_BY_DEFAULT: Final = "connectors-off-by-default"
+# The same for agents alone: the cluster is older than they are, so a team's own worker may take their jobs.
+AGENTS_OFF_BY_DEFAULT: Final = "agents-off-by-default"
 NO_WEBHOOK: Final = "No deployed model has a webhook at this address, or the cluster's connectors are switched off."
+
+
+def is_run_by_cluster(connector_type: str, *, is_enabled: bool, runs_agents: bool) -> bool:
+    """Return whether a cluster with this switch runs the connector of this type itself."""
+    if connector_type == AGENT_TYPE:
+        return is_enabled and runs_agents
+    return is_enabled and connector_type in (REST_TYPE, WEBHOOK_TYPE)
 
 
 class ReadModels(msgspec.Struct, tag="ReadModels"):

@@ -230,6 +230,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     sealed_for: int = 0
     models: tuple[int, int] = (0, 0)
     runs_connectors_by_default: bool = False
+    runs_agents_by_default: bool = False
     common_format: int = 0
     at_limit: tuple[str, ...] = ()
     paused_types: tuple[str, ...] = ()
@@ -265,7 +266,7 @@ class Stored(msgspec.Struct):
         lacks_events: its file cannot take those that wait in the event log.
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
         quiet_for: the freeze for which it has stopped, and given the log servers its last positions.
-        runs_connectors: None until a person has chosen.
+        runs_connectors: None until a person has chosen. `runs_agents` belongs to that choice.
         has_monitors: None until it has read its settings.
         prepared_cells: all cells up to this one have got the first cell's settings from this view.
         used_bytes: what history and events take together.
@@ -284,6 +285,7 @@ class Stored(msgspec.Struct):
     rewritten_erasures: tuple[str, ...] = ()
     quiet_for: int = 0
     runs_connectors: bool | None = None
+    runs_agents: bool = False
     losses: tuple[Loss, ...] | None = None
     needs_snapshot: bool = False
     has_monitors: bool | None = None

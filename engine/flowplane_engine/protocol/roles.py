@@ -78,8 +78,9 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         keeps_old_data: its node has files that no erasure can rewrite.
         is_restoring: it still has to read a backup's history.
         is_replicated, attention, last_gap, rewritten_erasures, quiet_for, runs_connectors: as the view has last said.
-        has_monitors, prepared_cells: the same.
+        runs_agents, has_monitors, prepared_cells: the same.
         keeps_connector_jobs: the connectors are off by default.
+        keeps_agent_jobs: the agents are off by default. A node of a release without agents says so by its silence.
         known_events, stored_events, archived_events: positions in the event log.
         lag_ms: how far the active view is behind, if slower starts would help it.
     """
@@ -105,6 +106,8 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     quiet_for: int = 0
     runs_connectors: bool | None = None
     keeps_connector_jobs: bool = False
+    runs_agents: bool = False
+    keeps_agent_jobs: bool = True
     has_monitors: bool | None = None
     prepared_cells: int = 1
     lag_ms: int = 0

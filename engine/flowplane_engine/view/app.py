@@ -145,7 +145,7 @@ class View:
         self.connectors = HttpConnectors(
             ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)
         )
-        self.stalls.runs_connectors = lambda: self.connectors.is_enabled
+        self.stalls.runs_connector = self.connectors.runs
         self.drafts = DraftStore(store)
         self.player = Player(read_versions, self.drafts)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)

@@ -29,5 +29,5 @@ def pause_outbound(store: SettingsStore) -> None:
             entries.put(entry if entry.is_paused else entry.revise(is_paused=True))
     # Without a choice, a copy's connectors are off anyway.
     (switch := store.open(Section.CONNECTORS, Switch)).check_files()
-    if switch:
-        switch.put(Switch(is_enabled=False))
+    for choice in list(switch.values()):
+        switch.put(Switch(is_enabled=False, runs_agents=choice.runs_agents))

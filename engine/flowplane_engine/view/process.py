@@ -233,7 +233,7 @@ class ViewProcess:
             self._is_node_busy.set()
         if self._started.done():
             self._started.result().follower.follow(progress)
-            self._started.result().connectors.has_news.set()
+            self._started.result().connectors.note_news()
         return progress
 
     async def _reply(self, content: bytes) -> bytes:
@@ -295,7 +295,8 @@ class ViewProcess:
             lacks_events=view.event_follower.is_blocked,
             rewritten_erasures=view.erasures.list_rewritten(),
             quiet_for=self._quiet_for,
-            runs_connectors=view.connectors.settings.choice,
+            runs_connectors=None if (choice := view.connectors.settings.choice) is None else choice.is_enabled,
+            runs_agents=choice is not None and choice.runs_agents,
             has_monitors=bool(view.monitors.definitions),
             prepared_cells=view.sharing.prepared_cells,
             used_bytes=measure_used(view),

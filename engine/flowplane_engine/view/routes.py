@@ -19,6 +19,7 @@ from flowplane_engine.view.actions.repairs import routes as repairs
 from flowplane_engine.view.alerts import routes as alerts
 from flowplane_engine.view.change_log import routes as change_log
 from flowplane_engine.view.connectors import routes as connectors
+from flowplane_engine.view.connectors.agent import routes as conversations
 from flowplane_engine.view.drafts import routes as drafts
 from flowplane_engine.view.events import routes as events
 from flowplane_engine.view.exports import routes as exports
@@ -86,6 +87,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     instances.route,
     instance.route,
     step_details.route,
+    conversations.route,
     variable_names.route,
     key_routes.route,
     waits.route,

@@ -6,6 +6,7 @@ from flowplane_engine.protocol.messages import ViewSettings
 from flowplane_engine.view.duties import PARTS, find_duty
 from tests.languages.bpmn.build import end, process, start, user_task
 from tests.node.process import ONE_TASK
+from tests.view.connectors.agents import agent
 from tests.view.connectors.parts import rest_task
 from tests.view.connectors.scenario import ConnectorScenario
 from tests.view.scenario import ViewScenario
@@ -85,6 +86,17 @@ def test_a_connectors_job_is_an_obstacle(tmp_path):
     scenario.start()
 
     assert duty_of(scenario).obstacle is Obstacle.CONNECTOR
+
+
+def test_an_agents_job_is_an_obstacle_only_while_the_cluster_runs_agents(tmp_path):
+    scenario = ConnectorScenario(tmp_path)
+    scenario.deploy(start(), agent(URL))
+    scenario.start()
+    assert duty_of(scenario).obstacle is Obstacle.CONNECTOR
+
+    scenario.ask("connectors", method="PATCH", body={"is_enabled": True, "runs_agents": False})
+
+    assert duty_of(scenario).obstacle is None
 
 
 def test_a_webhook_is_a_sender(tmp_path):

@@ -104,6 +104,7 @@ def list_lives(engine):
             "get_connectors",
             ("change_connectors", {"is_enabled": False}, UNDONE),
             ("change_connectors", {"is_enabled": True}, UNDONE),
+            ("change_connectors", {"is_enabled": True, "runs_agents": False}, UNDONE),
         ),
         "secret": (
             "list_connector_secrets",

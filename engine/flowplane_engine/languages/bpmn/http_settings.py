@@ -94,15 +94,14 @@ def list_webhook_faults(xml: XmlElement, settings: Mapping[str, str]) -> Iterato
 
 
 def list_unsupported(xml: XmlElement) -> Iterator[str]:
-    """Yield what an element asks of the two connectors in vain. Each text follows the element's name."""
+    """Yield what an element asks of these two connectors in vain. Each text follows the element's name."""
     if (settings := read_webhook(xml)) is not None:
         yield from (f"refuses all requests, because it {fault}" for fault in list_webhook_faults(xml, settings))
         yield from (f"has the unknown setting {name[:100]}" for name in sorted(settings.keys() - _KNOWN))
     job = document.extension(xml, "taskDefinition")
     if job is None or document.attribute(job, "type") != REST_TYPE:
         return
-    headers = {it.get("key", ""): it.get("value", "") for it in document.extensions(xml, "taskHeaders", "header")}
-    faults = list(_list_unreadable(headers, ("resultExpression", "errorExpression")))
+    faults = list(list_unreadable_headers(xml))
     for mapping in document.extensions(xml, "ioMapping", "input"):
         target, text = document.attribute(mapping, "target"), document.attribute(mapping, "source")
         if target == "authentication.type" and text[:1] not in ("", "=") and text not in REST_AUTHENTICATIONS:
@@ -114,6 +113,12 @@ def list_unsupported(xml: XmlElement) -> Iterator[str]:
         if target.startswith("clientTls") and text:
             faults.append("has a client certificate, which this engine does not send")
     yield from (f"will get an incident, because it {fault}" for fault in dict.fromkeys(faults))
+
+
+def list_unreadable_headers(xml: XmlElement) -> Iterator[str]:
+    """Yield the faults of the expressions that a connector evaluates for its job. Each text follows "it"."""
+    headers = {it.get("key", ""): it.get("value", "") for it in document.extensions(xml, "taskHeaders", "header")}
+    return _list_unreadable(headers, ("resultExpression", "errorExpression"))
 
 
 def _list_unreadable(settings: Mapping[str, str], names: tuple[str, ...]) -> Iterator[str]:

@@ -6,6 +6,7 @@ import re
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -72,7 +73,8 @@ def drop_provided(
 def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Iterator[str]:
     """Describe what the settings of one BPMN element ask for in vain. `parts` are its XML elements."""
     job_types = [document.attribute(it, "type") for it in document.extensions(owner, "taskDefinition")]
-    is_connector = REST_TYPE in job_types or document.read_properties(owner).get("inbound.type") == WEBHOOK_TYPE
+    is_webhook = document.read_properties(owner).get("inbound.type") == WEBHOOK_TYPE
+    is_connector = is_webhook or REST_TYPE in job_types or AGENT_TYPE in job_types
     for xml in parts:
         setting = (xml.get("key") or xml.get("name", "")) if is_connector and "value" in xml.attrib else ""
         for text in _list_texts(xml):

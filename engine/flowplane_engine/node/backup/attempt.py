@@ -22,7 +22,7 @@ from flowplane_engine.node.backup.contents import (
 from flowplane_engine.node.backup.entries import write_changes
 from flowplane_engine.node.backup.view_data import export_log
 from flowplane_engine.node.partitions.entries import Changes
-from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.connectors import AGENTS_OFF_BY_DEFAULT, OFF_BY_DEFAULT
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogDamaged
@@ -242,6 +242,7 @@ class OwnAttempt:
             manifest.message_partitions = message_partitions
         manifest.taken_at = ends.time
         manifest.keeps_connector_jobs = (self._archive.settings.data / OFF_BY_DEFAULT).exists()
+        manifest.keeps_agent_jobs = (self._archive.settings.data / AGENTS_OFF_BY_DEFAULT).exists()
         since = max(previous.taken_at, previous.archive.since)
         new_counts = [counts for counts in self._archive.counts if since <= counts.at <= ends.time]
         manifest.counts = previous.counts[-1:] + new_counts

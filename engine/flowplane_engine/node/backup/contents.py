@@ -137,6 +137,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         until: a restore leaves out the records after this time.
         message_partitions: 0 unless partitions were added. A partition that is younger than the chain has no snapshot.
         keeps_connector_jobs: the cluster's connectors are off by default.
+        keeps_agent_jobs: the same for its agents alone.
         cells: with several cells, the part of each one. `archive` then has only the request index.
         first_partition: in such a part, the cell's lowest partition.
     """
@@ -153,6 +154,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     until: int | None = None
     message_partitions: int = 0
     keeps_connector_jobs: bool = False
+    keeps_agent_jobs: bool = False
     cells: list[Manifest] = []
     first_partition: int = 1
 

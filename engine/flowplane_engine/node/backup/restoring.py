@@ -23,7 +23,7 @@ from flowplane_engine.node.backup.erasures import (
 )
 from flowplane_engine.node.backup.starts import read_backup_starts
 from flowplane_engine.node.backup.transfer import Download, Transfer
-from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.connectors import AGENTS_OFF_BY_DEFAULT, OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import NOTES, OFFSETS, Entry, Restored, RestoredOffsets
 from flowplane_engine.protocol.erasures import Erasure, decode_erasures
 from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
@@ -103,14 +103,18 @@ class _Backup(NamedTuple):
         return all(replay.engine.state.freeze.sealed_for == number for replay in self.replays.values())
 
     def keeps_connector_jobs(self, data: Path) -> bool:
-        """Return whether the connectors must be off by default after the restore.
-
-        Entries that cannot be decrypted may have switched them off, which counts unless the folder keeps its own
-        settings.
-        """
-        is_unknown = not has_settings(data) and any(entry.content is None for entry in self.entries)
+        """Return whether the connectors must be off by default after the restore."""
         is_earlier = Origin(release=self.manifest.release).is_before("1.7.0")
-        return is_earlier or self.manifest.keeps_connector_jobs or is_unknown
+        return is_earlier or self.manifest.keeps_connector_jobs or self._is_switch_unknown(data)
+
+    def keeps_agent_jobs(self, data: Path) -> bool:
+        """Return whether the agents must be off by default after the restore."""
+        is_earlier = Origin(release=self.manifest.release).is_before("1.10.0")
+        return is_earlier or self.manifest.keeps_agent_jobs or self._is_switch_unknown(data)
+
+    def _is_switch_unknown(self, data: Path) -> bool:
+        """Entries that cannot be decrypted may have switched it off, unless the folder keeps its own settings."""
+        return not has_settings(data) and any(entry.content is None for entry in self.entries)
 
     @property
     def is_used(self) -> bool:
@@ -217,6 +221,8 @@ async def restore(
         is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
         if is_copy or backup.keeps_connector_jobs(settings.data):
             write_durably(settings.data / OFF_BY_DEFAULT, b"")
+        if backup.keeps_agent_jobs(settings.data):
+            write_durably(settings.data / AGENTS_OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.entries and not has_settings(settings.data):
             entries = [it for it in backup.entries if is_move or not (it.content and it.name.startswith(f"{NOTES}/"))]

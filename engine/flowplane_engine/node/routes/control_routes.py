@@ -97,13 +97,13 @@ class ControlRoutes:
         node: Node,
         resources: ResourceMeter,
         commands: Commands,
-        runs_connectors: Callable[[], bool],
+        runs_connector: Callable[[str], bool],
         view: AskView | None,
         load: LoadReports,
     ) -> None:
         self._table = RouteTable(Dialect.VIEW, list_routes())
         self._node = node
-        self._parts = commands, node, resources, runs_connectors, CancellationReporter(view), load, view
+        self._parts = commands, node, resources, runs_connector, CancellationReporter(view), load, view
         node.cells.serve(_ROUTE_TOPIC, self._serve_cell)
         node.cells.serve(CAPACITY_TOPIC, partial(serve_capacity, node, resources))
         node.cells.serve(CHECK_TOPIC, partial(serve_check, node))

@@ -18,7 +18,7 @@ from flowplane_engine.node.gateway.grpc_messages.deployments import ResourceDele
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.routes.migration_checks import READER, check_instances
 from flowplane_engine.node.routes.node_requests import GatewayRequest
-from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
+from flowplane_engine.node.view_host.connector_support import list_off_warnings
 from flowplane_engine.previews import schemas
 from flowplane_engine.previews.bundles import (
     choose_dialect,
@@ -209,8 +209,8 @@ async def _preview(
     node = request.node
     previewer = await _read(request, files, choice)
     for name, content in files.items():
-        if uses_connectors(content) and not request.runs_connectors():
-            previewer.warn(name, [SWITCHED_OFF])
+        if warnings := list_off_warnings(content, request.runs_connector):
+            previewer.warn(name, warnings)
     first = await catch_up(node)
     if body.separately:
         previewer.check_separately(first.engine)

@@ -25,7 +25,7 @@ class GatewayRequest(Request):
     commands: Commands
     node: Node
     resources: ResourceMeter
-    runs_connectors: Callable[[], bool]
+    runs_connector: Callable[[str], bool]
     cancellations: CancellationReporter
     load: LoadReports
     view: AskView | None

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
-from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.connectors import AGENTS_OFF_BY_DEFAULT, OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import Mark
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, Generation
 from flowplane_engine.storage.continuation import FOUND_EMPTY_FILE, Continuation
@@ -85,6 +85,8 @@ def _prepare(folder: DataFolder, versions: DataVersions, settings: Settings) -> 
         are_connectors_off = versions.current.is_before("1.7.0")
     if are_connectors_off:
         write_durably(folder.path / OFF_BY_DEFAULT, b"")
+    if not versions.is_empty and versions.current.is_before("1.10.0"):
+        write_durably(folder.path / AGENTS_OFF_BY_DEFAULT, b"")
     if settings.is_new_cell and settings.origin is not None and versions.is_empty:
         _join_timeline(versions, settings.origin)
     if settings.origin is not None and not versions.current.is_same_data(settings.origin):

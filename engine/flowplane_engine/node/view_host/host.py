@@ -17,7 +17,7 @@ from flowplane_engine.node.view_host.view_child import RESPONSE_SECONDS
 from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
 from flowplane_engine.node.view_host.worker_presence import WorkerPresence
 from flowplane_engine.protocol import messages
-from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
+from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse, is_run_by_cluster
 from flowplane_engine.protocol.earlier_releases import read_any_response
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.history import ReadCheckpoint
@@ -130,18 +130,16 @@ class ViewHost:
             detail = f"The history is starting or temporarily unavailable. The engine is not affected. {advice}"
             raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE") from None
 
-    def runs_connectors(self) -> bool:
-        """Return whether the cluster's connectors are on, as far as this node has heard."""
+    def runs_connector(self, connector_type: str) -> bool:
+        """Return whether the cluster runs the connector of this type, as far as this node has heard."""
         election = self._keeper.look_around()
         if not self._has_view or election.has_earlier_view:
             return False
-        if election.active is not None:
-            choice = election.views[election.active].runs_connectors
-        else:
-            choice = None
-        if choice is None:
-            return self._keeper.child.connector_default.is_on
-        return choice
+        active = None if election.active is None else election.views[election.active]
+        if active is not None and active.runs_connectors is not None:
+            return is_run_by_cluster(connector_type, is_enabled=active.runs_connectors, runs_agents=active.runs_agents)
+        default = self._keeper.child.connector_default
+        return is_run_by_cluster(connector_type, is_enabled=default.is_on, runs_agents=default.runs_agents)
 
     async def ask_webhook(self, request: InboundRequest) -> InboundResponse:
         """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""

@@ -369,6 +369,7 @@ class ViewChild:
         progress.sealed_for = node.freeze.sealed_for
         progress.models = stamp_models(node)
         progress.runs_connectors_by_default = self.connector_default.is_on
+        progress.runs_agents_by_default = self.connector_default.runs_agents
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
         peers = {node_id: report for node_id, report in node.list_peer_views().items() if report}
         progress.rewritten_erasures = {

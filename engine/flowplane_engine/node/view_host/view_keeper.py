@@ -194,7 +194,9 @@ class ViewKeeper:
             runs_connectors=child.stored.runs_connectors,
             has_monitors=False if is_idle else child.stored.has_monitors,
             prepared_cells=self._node.layout.cells if is_idle else child.stored.prepared_cells,
-            keeps_connector_jobs=child.connector_default.is_marked,
+            keeps_connector_jobs=child.connector_default.connectors_off.is_set,
+            runs_agents=child.stored.runs_agents,
+            keeps_agent_jobs=child.connector_default.agents_off.is_set,
             lag_ms=math.ceil(1000 * child.lag.measure_curable()) if child.is_active else 0,
         )
 

@@ -40,7 +40,7 @@ SECTIONS: Final[dict[str, LoggedSection]] = {
         (*_OUTBOUND, *_KAFKA, "topics", "start", "rewind_count", "rewound_to", *MessageRule.__struct_fields__),
     ),
     Section.SENDER_KEYS: LoggedSection(ChangeKind.SENDER_KEY, ("name", "is_paused")),
-    Section.CONNECTORS: LoggedSection(ChangeKind.CONNECTORS, ("is_enabled",)),
+    Section.CONNECTORS: LoggedSection(ChangeKind.CONNECTORS, ("is_enabled", "runs_agents")),
     Section.SECRETS: LoggedSection(ChangeKind.SECRET, ("is_setting",)),
     Section.RETENTION: LoggedSection(ChangeKind.RETENTION, Periods.__struct_fields__),
     Section.MONITORS: LoggedSection(ChangeKind.MONITOR, Definition.__struct_fields__),

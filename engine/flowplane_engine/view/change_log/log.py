@@ -97,7 +97,7 @@ class ChangeLog:
     def find_default(self, section: str) -> msgspec.Struct | None:
         """Return the setting that is in effect while a section is empty."""
         if section == Section.CONNECTORS:
-            return Switch(self._follower.progress.runs_connectors_by_default)
+            return Switch.by_default(self._follower.progress)
         return Periods() if section == Section.RETENTION else None
 
     def _describe(

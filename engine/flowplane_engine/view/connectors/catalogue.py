@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import time
 import zlib
-from collections import ChainMap
+from collections import ChainMap, Counter
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.languages.bpmn import document, http_settings
+from flowplane_engine.languages.bpmn import agent_settings, document, http_settings
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.reading.source import Source
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
@@ -22,7 +22,7 @@ from flowplane_engine.view.connectors.secret_places import Places, find_places, 
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.languages.bpmn.document import XmlElement
     from flowplane_engine.protocol.connectors import Models
@@ -57,12 +57,20 @@ class InboundHook:
         return {name for text in self.settings.values() for name in list_secrets(text)}
 
 
+@dataclass(frozen=True, slots=True)
+class CallingElement:
+    """An element with a connector's jobs: the places of its secrets, and why it cannot run, which follows "it"."""
+
+    places: Places = field(default_factory=Counter)
+    fault: str = ""
+
+
 @dataclass(slots=True)
 class ModelConnectors:
-    """Those of one version. `calls` are by the ids of their elements."""
+    """Those of one version. `calls` are by their job types and the ids of their elements."""
 
     process_id: str
-    calls: dict[str, Places] = field(default_factory=dict)
+    calls: dict[tuple[str, str], CallingElement] = field(default_factory=dict)
     hooks: list[InboundHook] = field(default_factory=list)
 
 
@@ -72,6 +80,7 @@ class ConnectorCatalogue:
     Attributes:
         versions: by their keys, the oldest first.
         hooks: by their contexts.
+        job_types: those of the connectors that the versions use.
         missing_cells: those that have not said lately which versions they run.
     """
 
@@ -81,7 +90,7 @@ class ConnectorCatalogue:
         self.missing_cells: list[int] = []
         self.versions: dict[int, ModelConnectors] = {}
         self.hooks: dict[str, list[InboundHook]] = {}
-        self.has_calls = False
+        self.job_types: set[str] = set()
         self._database = database
         self._read = read
         self._keys: dict[str, list[int]] = {}
@@ -158,7 +167,7 @@ class ConnectorCatalogue:
         self.versions = versions
         self.hooks = {}
         self._keys = {}
-        self.has_calls = any(it.calls for it in versions.values())
+        self.job_types = {job_type for it in versions.values() for job_type, _ in it.calls}
         for key, version in versions.items():
             self._keys.setdefault(version.process_id, []).append(key)
             for hook in version.hooks:
@@ -210,7 +219,7 @@ class ConnectorCatalogue:
         """Return the processes that need each secret."""
         users: dict[str, set[str]] = {}
         for key, version in self.versions.items():
-            names = {name for places in version.calls.values() for _, name in places}
+            names = {name for it in version.calls.values() for _, name in it.places}
             names.update(*(it.secret_names for it in version.hooks))
             for name in names if names and self.is_in_use(key) else ():
                 users.setdefault(name, set()).add(version.process_id)
@@ -220,7 +229,7 @@ class ConnectorCatalogue:
 def _read_version(key: int, process_id: str, file: bytes) -> ModelConnectors:
     version = ModelConnectors(process_id)
     # UTF-16 has a zero beside each of these letters.
-    if b"io.camunda:" not in file.replace(b"\0", b""):
+    if b"io.camunda" not in file.replace(b"\0", b""):
         return version
     source = Source(document.parse_xml(file), is_new=False)
     process = next(it for it in source.processes if document.attribute(it, "id") == process_id)
@@ -228,8 +237,10 @@ def _read_version(key: int, process_id: str, file: bytes) -> ModelConnectors:
     for extensions in document.descendants(process, "extensionElements"):
         xml = extensions.getparent()
         element_id = document.attribute(xml, "id")
-        if _has_call(extensions.iter(f"{document.ZEEBE}*")):
-            version.calls[element_id] = find_places(xml, shared)
+        if _names_type(extensions, http_settings.REST_TYPE):
+            version.calls[http_settings.REST_TYPE, element_id] = CallingElement(find_places(xml, shared))
+        if _names_type(extensions, agent_settings.AGENT_TYPE):
+            version.calls[agent_settings.AGENT_TYPE, element_id] = _read_agent(xml, find_places(xml, shared))
         if (settings := http_settings.read_webhook(xml)) is not None:
             faults = list(http_settings.list_webhook_faults(xml, settings))
             reference = http_settings.find_message_reference(xml)
@@ -244,8 +255,15 @@ def _read_version(key: int, process_id: str, file: bytes) -> ModelConnectors:
     return version
 
 
-def _has_call(extensions: Iterable[XmlElement]) -> bool:
-    return any(http_settings.REST_TYPE in it.get("type", "") for it in extensions)
+def _names_type(extensions: XmlElement, job_type: str) -> bool:
+    return any(job_type in it.get("type", "") for it in extensions.iter(f"{document.ZEEBE}*"))
+
+
+def _read_agent(xml: XmlElement, places: Places) -> CallingElement:
+    """A model may have placeholders in a prompt, or for another provider. The agent does not need those secrets."""
+    server = ("provider", agent_settings.PROVIDER)
+    used = Counter({(path, name): count for (path, name), count in places.items() if path[:2] in (server, server[:1])})
+    return CallingElement(used, agent_settings.find_structural_fault(xml))
 
 
 def _read_name(message: XmlElement | None) -> str:

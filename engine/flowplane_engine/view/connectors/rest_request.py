@@ -30,7 +30,7 @@ VARIABLES: Final = (
 READING_METHODS: Final = ("GET", "HEAD")
 _METHODS: Final = (*READING_METHODS, "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
 _DEFAULT_SECONDS: Final = 20.0
-_MAX_SECONDS: Final = 900.0
+MAX_SECONDS: Final = 900.0
 _MAX_DOCUMENT_BYTES: Final = 10 * 1024 * 1024
 
 
@@ -88,7 +88,7 @@ async def make_request(inputs: Json, node: NodeClient) -> OutgoingRequest:
 def _read_seconds(inputs: Json, name: str, default: float) -> float:
     with suppress(ValueError):
         if (seconds := float(to_text(inputs.get(name)) or default)) >= 0:
-            return min(seconds or _MAX_SECONDS, _MAX_SECONDS)
+            return min(seconds or MAX_SECONDS, MAX_SECONDS)
     raise Unusable(f"The value of {name} must be a number of seconds.")
 
 

@@ -47,14 +47,15 @@ def get_connectors(request: _Request) -> schemas.Connectors:
 
 @route("PATCH", "connectors", needs=Scope.READ)
 def change_connectors(request: _Request, body: schemas.ConnectorsChange) -> schemas.Connectors:
-    """Switch the REST connector and inbound webhooks on or off.
+    """Switch the REST connector, inbound webhooks and AI agents on or off.
 
     Waiting jobs are called at once. Calls that have begun are finished.
     """
     connectors = request.view.connectors
+    runs_agents = connectors.switch.runs_agents if body.runs_agents is None else body.runs_agents
     with writing("switch"):
-        connectors.settings.switch.put(Switch(body.is_enabled))
-    connectors.has_news.set()
+        connectors.settings.switch.put(Switch(body.is_enabled, runs_agents))
+    connectors.note_news()
     return _describe(request)
 
 
@@ -63,7 +64,8 @@ def _describe(request: _Request) -> schemas.Connectors:
     known = set(connectors.settings.read_values())
     groups = [connectors.catalogue.select(hooks) for hooks in connectors.catalogue.hooks.values()]
     webhooks = [_describe_hook(request, it, hooks[0].process_id, known) for hooks in groups for it in hooks]
-    return {"is_enabled": connectors.is_enabled, "webhooks": webhooks[:_MAX_ITEMS]}
+    switch = connectors.switch
+    return {"is_enabled": switch.is_enabled, "runs_agents": switch.runs_agents, "webhooks": webhooks[:_MAX_ITEMS]}
 
 
 def _describe_hook(request: _Request, hook: InboundHook, owner: str, secrets: set[str]) -> schemas.InboundWebhook:

@@ -1,10 +1,13 @@
-"""Loads the REST connector and the webhooks when they are first needed."""
+"""Loads each connector when it is first needed."""
 
 from __future__ import annotations
 
+import asyncio
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.view.connectors.state import ConnectorState
 
 if TYPE_CHECKING:
@@ -16,10 +19,21 @@ class HttpConnectors(ConnectorState):
 
     async def run(self) -> None:
         """Run until this is cancelled."""
-        await self.wait_for_calls()
-        from flowplane_engine.view.connectors.worker import RestWorker  # noqa: PLC0415
+        await asyncio.gather(self._run_rest_calls(), self._run_agents())
 
-        await RestWorker(self).run()
+    async def _run_rest_calls(self) -> None:
+        await self.wait_for_calls(REST_TYPE)
+        from flowplane_engine.view.connectors.rest_job import RestJob  # noqa: PLC0415
+        from flowplane_engine.view.connectors.worker import ConnectorWorker  # noqa: PLC0415
+
+        await ConnectorWorker(self, REST_TYPE, RestJob).run()
+
+    async def _run_agents(self) -> None:
+        await self.wait_for_calls(AGENT_TYPE)
+        from flowplane_engine.view.connectors.agent.job import AgentJob  # noqa: PLC0415
+        from flowplane_engine.view.connectors.worker import ConnectorWorker  # noqa: PLC0415
+
+        await ConnectorWorker(self, AGENT_TYPE, AgentJob).run()
 
     @cached_property
     def inbound(self) -> InboundHooks:

@@ -9,9 +9,15 @@ from flowplane_engine.protocol.types import Attributed, Input, about
 
 
 class ConnectorsChange(Input):
-    """Who runs the REST connectors and inbound webhooks."""
+    """Who runs the REST connectors, inbound webhooks and AI agents."""
 
     is_enabled: Annotated[bool, about("While it is false, the jobs are left to your workers, and no webhook is open.")]
+    runs_agents: Annotated[
+        bool | None,
+        about(
+            "While it is false, the jobs of AI agents are left to your workers. By default, it stays.", since="1.10.0"
+        ),
+    ] = None
 
 
 class SecretValue(Input):
@@ -44,6 +50,7 @@ class Connectors(TypedDict):
     """The switch, and the first 1,000 webhooks."""
 
     is_enabled: Annotated[bool, about("Whether the cluster runs REST connectors and inbound webhooks itself.")]
+    runs_agents: NotRequired[Annotated[bool, about("From engine 1.10.0 on: whether that includes AI agents.")]]
     webhooks: Annotated[list[InboundWebhook], about("The addresses at which deployed models take requests.")]
 
 

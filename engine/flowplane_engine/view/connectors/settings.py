@@ -10,16 +10,27 @@ import msgspec
 from flowplane_engine.protocol.messages import Section
 
 if TYPE_CHECKING:
+    from flowplane_engine.protocol.messages import Progress
     from flowplane_engine.view.settings.store import SettingsStore
 
 _VARIABLE_PREFIX: Final = "FLOWPLANE_ENGINE_SECRET_"
 
 
 class Switch(msgspec.Struct, frozen=True):
-    """A person's choice. Without one, the node knows the default."""
+    """A person's choice. Without one, the node knows the default.
+
+    Attributes:
+        runs_agents: a choice from before 1.10.0 lacks it, and leaves the agents' jobs to the team's workers.
+    """
 
     is_enabled: bool
+    runs_agents: bool = False
     id: str = "connectors"
+
+    @classmethod
+    def by_default(cls, progress: Progress) -> Switch:
+        """Return what holds until a person chooses."""
+        return cls(progress.runs_connectors_by_default, progress.runs_agents_by_default)
 
 
 class StoredSecret(msgspec.Struct, frozen=True):
@@ -51,11 +62,11 @@ class ConnectorSettings:
         self._is_readable = self.switch.is_complete()
 
     @property
-    def choice(self) -> bool | None:
-        """Whether a person has switched the connectors on or off. A choice that cannot be read may have been off."""
+    def choice(self) -> Switch | None:
+        """How a person has set the switch. A choice that cannot be read may have been off."""
         for switch in self.switch.values():
-            return switch.is_enabled
-        return None if self._is_readable else False
+            return switch
+        return None if self._is_readable else Switch(is_enabled=False)
 
     def read_values(self) -> dict[str, str]:
         """Return all secrets by their names."""

@@ -1,10 +1,13 @@
-"""What the REST connector, the webhooks and their routes share."""
+"""What the connectors and their routes share."""
 
 from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from flowplane_engine.protocol.connectors import is_run_by_cluster
+from flowplane_engine.view.connectors.settings import Switch
 
 if TYPE_CHECKING:
     from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
@@ -16,7 +19,7 @@ if TYPE_CHECKING:
 
 @dataclass
 class ConnectorState:
-    """`has_news` is set when the switch or the models may have changed."""
+    """The settings, the models and the node."""
 
     settings: ConnectorSettings
     catalogue: ConnectorCatalogue
@@ -24,15 +27,27 @@ class ConnectorState:
     networks: tuple[str, ...]
     node: NodeClient
     maskings: Maskings
-    has_news: asyncio.Event = field(default_factory=asyncio.Event)
+    _has_news: dict[str, asyncio.Event] = field(default_factory=dict)
+
+    @property
+    def switch(self) -> Switch:
+        """A person's choice, or else the node's defaults."""
+        return self.settings.choice or Switch.by_default(self.follower.progress)
 
     @property
     def is_enabled(self) -> bool:
         """Whether the cluster runs the connectors itself."""
-        choice = self.settings.choice
-        if choice is None:
-            return self.follower.progress.runs_connectors_by_default
-        return choice
+        return self.switch.is_enabled
+
+    def runs(self, connector_type: str) -> bool:
+        """Return whether the cluster now runs the connector of this type."""
+        switch = self.switch
+        return is_run_by_cluster(connector_type, is_enabled=switch.is_enabled, runs_agents=switch.runs_agents)
+
+    def note_news(self) -> None:
+        """Tell the workers that the switch or the models may have changed."""
+        for has_news in self._has_news.values():
+            has_news.set()
 
     async def refresh(self) -> None:
         """Know the models that the node had at its last report."""
@@ -40,12 +55,13 @@ class ConnectorState:
         if self.catalogue.may_lack_versions:
             await self.catalogue.refresh_other_cells()
 
-    async def wait_for_calls(self) -> None:
-        """Return when the connectors are on, and a model has a REST connector."""
+    async def wait_for_calls(self, job_type: str) -> None:
+        """Return when a connector is on, and a model uses it."""
+        has_news = self._has_news.setdefault(job_type, asyncio.Event())
         while True:
-            self.has_news.clear()
-            if self.is_enabled and self.follower.progress.is_current:
+            has_news.clear()
+            if self.runs(job_type) and self.follower.progress.is_current:
                 await self.refresh()
-                if self.catalogue.has_calls:
+                if job_type in self.catalogue.job_types:
                     return
-            await self.has_news.wait()
+            await has_news.wait()

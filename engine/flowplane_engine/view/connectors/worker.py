@@ -1,4 +1,4 @@
-"""Takes the REST connector's jobs, and shares its capacity between their hosts.
+"""Takes one connector's jobs, and shares its capacity between their hosts.
 
 All hosts' jobs are in one queue. Those of a busy host are therefore postponed: they stay activated, so that the engine
 hands out the jobs behind them, and are released when their host has capacity.
@@ -16,13 +16,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.tasks import cancel_all
+from flowplane_engine.view.connectors.catalogue import CallingElement
+from flowplane_engine.view.connectors.jobs import ConnectorJob, JobReport, TakenJob
 from flowplane_engine.view.connectors.rest_client import RestClient
-from flowplane_engine.view.connectors.rest_job import JobReport, RestJob, TakenJob
-from flowplane_engine.view.connectors.rest_request import VARIABLES
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.node_client.client import Reply
 
@@ -56,11 +55,13 @@ class _Host:
     postponed: OrderedDict[str, float] = field(default_factory=OrderedDict)
 
 
-class RestWorker:
-    """Keeps each job activated for as long as its call lasts."""
+class ConnectorWorker:
+    """Keeps each job activated for as long as its call lasts. Each connector has its own, so none starves another."""
 
-    def __init__(self, state: ConnectorState) -> None:
+    def __init__(self, state: ConnectorState, job_type: str, job_class: type[ConnectorJob]) -> None:
         self._state = state
+        self._job_type = job_type
+        self._job_class = job_class
         self._node = state.node
         self._client = RestClient(state.networks)
         self._hosts: dict[str, _Host] = {}
@@ -72,18 +73,22 @@ class RestWorker:
         """Run until this is cancelled."""
         try:
             while True:
-                await self._state.wait_for_calls()
+                await self._state.wait_for_calls(self._job_type)
                 if self._measure_load() >= 1:
                     await asyncio.sleep(_BUSY_SECONDS)
                     continue
                 await asyncio.gather(*map(self._accept, await self._poll()))
                 for name, host in list(self._hosts.items()):
                     if not host.calls:
-                        await self._release(host, len(host.postponed) if not self._state.is_enabled else 1)
+                        await self._release(host, len(host.postponed) if not self._is_enabled else 1)
                     if not host.calls and not host.postponed:
                         del self._hosts[name]
         finally:
             await cancel_all(set(self._tasks))
+
+    @property
+    def _is_enabled(self) -> bool:
+        return self._state.runs(self._job_type)
 
     def _measure_load(self) -> float:
         size = sum(len(it.variables) for it in self._jobs.values())
@@ -91,11 +96,11 @@ class RestWorker:
 
     async def _poll(self) -> list[TakenJob]:
         poll = commands.activate_jobs(
-            REST_TYPE,
+            self._job_type,
             worker="flowplane-connectors",
             timeout_ms=int(LEASE_SECONDS * 1000),
             max_count=min(_JOBS_PER_POLL, _MAX_CALLS - len(self._jobs)),
-            variable_names=VARIABLES,
+            variable_names=self._job_class.variable_names,
             wait_ms=_POLL_MS,
         )
         reply = await self._node.send(poll)
@@ -116,11 +121,11 @@ class RestWorker:
         if key in self._jobs:
             self._jobs[key] = job
             return
-        if not state.is_enabled or (version := state.catalogue.versions.get(int(job.process_definition_key))) is None:
+        if not self._is_enabled or (version := state.catalogue.versions.get(int(job.process_definition_key))) is None:
             # This node's replica may lack a model that was just deployed.
-            await self._keep(key, _RETRY_SECONDS if state.is_enabled else 0)
+            await self._keep(key, _RETRY_SECONDS if self._is_enabled else 0)
             return
-        work = RestJob(job, version.calls.get(job.element_id), state)
+        work = self._job_class(job, version.calls.get((self._job_type, job.element_id), CallingElement()), state)
         host = self._hosts.setdefault(work.find_host(), _Host())
         host.postponed.pop(key, None)
         if host.calls >= (CALLS_PER_HOST if 2 * self._measure_load() < 1 else _CALLS_PER_HOST_WHEN_BUSY):
@@ -144,7 +149,7 @@ class RestWorker:
             if time.monotonic() < until and key not in self._jobs and (await self._keep(key, 0)).is_success:
                 count -= 1
 
-    async def _work(self, job: TakenJob, work: RestJob, host: _Host) -> None:
+    async def _work(self, job: TakenJob, work: ConnectorJob, host: _Host) -> None:
         key = job.job_key
         tasks = asyncio.create_task(self._call(key, work)), asyncio.create_task(self._renew(key))
         try:
@@ -155,9 +160,9 @@ class RestWorker:
         # A retry may have arrived before the engine's answer to the failure.
         if self._jobs.pop(key) is not job:
             await self._keep(key, 0)
-        await self._release(host, 1 if self._state.is_enabled else len(host.postponed))
+        await self._release(host, 1 if self._is_enabled else len(host.postponed))
 
-    async def _call(self, key: str, work: RestJob) -> None:
+    async def _call(self, key: str, work: ConnectorJob) -> None:
         try:
             reply = await self._report(key, report := await work.run(self._client, self._node))
             if reply.status == HTTPStatus.CONFLICT:
@@ -171,7 +176,7 @@ class RestWorker:
             message = f"The call was made, but its result cannot be stored: {error}."
         except Exception as error:  # noqa: BLE001 - one job must not stop the view, and a traceback may show a secret
             logger.error("rest_connector_failed reason=%s", describe_failure(error))
-            message = "The REST connector has failed unexpectedly. The call may have been made."
+            message = "The connector has failed unexpectedly. The call may have been made."
         await self._report(key, JobReport.fail(message))
 
     async def _report(self, key: str, report: JobReport) -> Reply:

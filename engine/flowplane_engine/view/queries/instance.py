@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Annotated, Any, Final, cast
 
+from flowplane_engine.languages.bpmn.agent_settings import CONTEXT_VARIABLE
 from flowplane_engine.languages.juel import hide_members, type_of
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
@@ -61,6 +62,7 @@ WHERE e.instance = ? AND s.role NOT IN ('process', 'hidden') GROUP BY e.step ORD
 _CALLED_INCIDENTS: Final = f"""
 SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
     CROSS JOIN elements e ON e.key = call CROSS JOIN steps s ON s.id = e.step GROUP BY 1"""
+_CONVERSATION: Final = "SELECT 1 FROM variables WHERE instance = ? AND +name = ? AND scope != instance LIMIT 1"
 
 route = Router[ViewRequest](spread=Spread.BY_KEY)
 
@@ -104,6 +106,7 @@ async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         "interventions": list_interventions(request.database, request.key),
         "former_id": read_former_id(request.database, request.key),
         "wait_reason": None,
+        "has_conversations": request.may(Scope.READ_VARIABLES) and _has_conversation(request),
     }
     if instance["state"] == "active":
         detail["wait_reason"] = await ask_wait_reason(request, request.key)
@@ -137,6 +140,10 @@ def find_instance(request: ViewRequest) -> schemas.Instance:
     if not found:
         raise not_found(f"The history has no instance {request.key}. It may have been deleted.")
     return found[0]
+
+
+def _has_conversation(request: ViewRequest) -> bool:
+    return request.database.execute(_CONVERSATION, (request.key, CONTEXT_VARIABLE)).fetchone() is not None
 
 
 def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Element]:

@@ -313,6 +313,9 @@ class InstanceDetail(Instance):
         Annotated[list[Intervention], about("Who has done what to the instance, such as a repair, the oldest first.")]
     ]
     variables: Annotated[Page[Variable] | None, about("Null without `variables:read`.")]
+    has_conversations: NotRequired[
+        Annotated[bool, about("From engine 1.10.0 on: whether it may have conversations of agents that you may read.")]
+    ]
 
 
 class _AtElement(TypedDict):

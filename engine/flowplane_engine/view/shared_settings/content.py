@@ -74,6 +74,7 @@ class SharedSettings(msgspec.Struct):
     runs_connectors: bool
     erasures: list[Erasure]
     own_erasure_ids: set[str] | None = None
+    runs_agents: bool = False
 
 
 def read_shared(view: SharingView, request: CopyRequest) -> SharedSettings:
@@ -88,7 +89,8 @@ def read_shared(view: SharingView, request: CopyRequest) -> SharedSettings:
         if not sections[section] and not part.is_complete():
             del sections[section]
     erasures = list_for_cell(view.erasures, view.settings, request.cell, request.erasure_ids)
-    return SharedSettings(sections, view.exports.cluster, view.connectors.is_enabled, erasures)
+    switch = view.connectors.switch
+    return SharedSettings(sections, view.exports.cluster, switch.is_enabled, erasures, runs_agents=switch.runs_agents)
 
 
 def adopt_shared(view: SharingView, shared: SharedSettings) -> None:
@@ -96,7 +98,7 @@ def adopt_shared(view: SharingView, shared: SharedSettings) -> None:
     data = Path(view.settings.data)
     files = Files(data)
     view.store.open(Section.FIRST_CELL, ClusterName).put(ClusterName(shared.cluster))
-    view.connectors.settings.switch.put(Switch(shared.runs_connectors))
+    view.connectors.settings.switch.put(Switch(shared.runs_connectors, shared.runs_agents))
     adopt_erasures(view.erasures, view.settings, shared.erasures)
     if exports := shared.sections.get(Section.EXPORTS):
         view.exports.expect(msgspec.msgpack.decode(exports, type=dict[str, bytes]).values())

@@ -63,7 +63,7 @@ class StallFinder:
         find_by_settings: Callable[[int], Iterable[Stall]] = lambda _: (),
     ) -> None:
         """`explain` may replace stalls by what only the node knows, except those that a user's settings ask for."""
-        self.runs_connectors: Callable[[], bool] = lambda: False
+        self.runs_connector: Callable[[str], bool] = lambda _: False
         self._find_by_settings = find_by_settings
         self._explain = explain
         self.shared = shared
@@ -115,7 +115,7 @@ class StallFinder:
         database = self.shared.database
         started_at = time.thread_time()
         explained = [stall for rule in RULES for stall in rule(database, now)]
-        explained += find_missing_workers(self.shared, now, self._baselines, runs_connectors=self.runs_connectors())
+        explained += find_missing_workers(self.shared, now, self._baselines, self.runs_connector)
         stalls = [
             *self._incidents.find(),
             *explained,

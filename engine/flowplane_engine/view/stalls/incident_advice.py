@@ -58,6 +58,21 @@ _BY_MESSAGE: Final = (
         "Remove the secret's placeholder from the variables, and retry.",
     ),
     (
+        "no_retries",
+        "^The agent has reached its limit of model calls",
+        "Read the conversation. To let it go on, raise limits.maxModelCalls in the agent's variable data, and retry.",
+    ),
+    (
+        "no_retries",
+        "^The agent's conversation is too large",
+        "Shorten the agent's variable toolCallResults, or lower memory.contextWindowSize in its data, and retry.",
+    ),
+    (
+        "no_retries",
+        "^The variable agentContext is not a conversation",
+        "If your own worker has begun it, leave the agents to that worker on the page Connectors, and retry.",
+    ),
+    (
         "no_matching_flow",
         "which no token can reach",
         "Activate an element of that branch by a modification and retry, or move the token past the gateway.",

@@ -5,9 +5,8 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
-from flowplane_engine.languages.bpmn.reading.ignored import needs_connector_worker
+from flowplane_engine.languages.bpmn.reading.ignored import BUILT_IN_CONNECTORS, needs_connector_worker
 from flowplane_engine.support.times import HOUR, MINUTE, describe_duration
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.tables.gaps import Gap, find_known_since, list_gaps, overlaps
@@ -19,7 +18,7 @@ from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.view.stalls.baselines import Baselines
 
@@ -44,13 +43,13 @@ _JOBS_ELSEWHERE: Final = share_query("job_types", "SELECT DISTINCT name FROM wai
 
 
 def find_missing_workers(
-    shared: SharedRows, now: int, baselines: Baselines, *, runs_connectors: bool
+    shared: SharedRows, now: int, baselines: Baselines, runs_connector: Callable[[str], bool]
 ) -> Iterator[Stall]:
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
     database = shared.database
     gaps = list_gaps(database, "history")
     for job_type, process_id, element_id, since in _list_ready(shared):
-        is_off = job_type == REST_TYPE and not runs_connectors
+        is_off = job_type in BUILT_IN_CONNECTORS and not runs_connector(job_type)
         is_new = now - since < MIN_WAIT_MS
         is_connector = is_off or needs_connector_worker(job_type)
         if (is_new and not is_connector) or database.execute(_IS_BUSY, (job_type, now)).fetchone():
@@ -82,8 +81,8 @@ def find_missing_workers(
             advice = "Start the worker, and check its job type, its endpoint and its credential."
             idle = [] if periods else _list_idle_types(shared, now)
             if is_off:
-                explanation += " The cluster's own connectors are switched off."
-                advice = "Switch them on at the page Connectors, or start your own worker for this type."
+                explanation += " The cluster's own connector for it is switched off."
+                advice = "Switch it on at the page Connectors, or start your own worker for this type."
             elif is_connector:
                 explanation += " The job type belongs to a connector that is not built in."
                 advice = "This connector needs a worker: start a connector runtime, or your own worker for its type."
@@ -120,9 +119,9 @@ def _list_idle_types(shared: SharedRows, now: int) -> list[str]:
     return [row[0] for row in shared.database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)) if row not in in_use]
 
 
-def has_worker(database: sqlite3.Connection, job_type: str, now: int, *, runs_connectors: bool) -> bool:
+def has_worker(database: sqlite3.Connection, job_type: str, now: int, runs_connector: Callable[[str], bool]) -> bool:
     """Return whether a worker has asked for a job type within the last minute, or is busy with one of its jobs."""
-    if job_type == REST_TYPE and runs_connectors:
+    if runs_connector(job_type):
         return True
     query = "SELECT 1 FROM presence WHERE job_type = ? AND until >= ?"
     if database.execute(query, (job_type, now - PRESENCE_MS)).fetchone():

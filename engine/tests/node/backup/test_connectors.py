@@ -38,6 +38,7 @@ def test_only_the_cluster_whose_team_has_switched_them_on_runs_connectors(tmp_pa
                 node.create()
                 assert_off(client)
                 client.switch(True)
+                assert not client.ask("connectors")["runs_agents"]
                 wait_until(lambda: server.requests)
                 assert server.requests.pop()["headers"]["key"] == SECRET
 

@@ -1,4 +1,4 @@
-"""Runs the two connectors in the test's own process, against a server on loopback."""
+"""Runs the connectors in the test's own process, against a server on loopback."""
 
 import asyncio
 import json
@@ -10,8 +10,9 @@ from flowplane_engine.protocol.connectors import Models
 from flowplane_engine.protocol.messages import InboundRequest, Response, ViewSettings
 from flowplane_engine.support.form_data import read_parts
 from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
+from flowplane_engine.view.connectors.jobs import TakenJob
 from flowplane_engine.view.connectors.rest_client import RestClient
-from flowplane_engine.view.connectors.rest_job import RestJob, TakenJob
+from flowplane_engine.view.connectors.rest_job import RestJob
 from flowplane_engine.view.node_client.client import NodeClient
 from tests.languages.bpmn.build import process, start
 from tests.view.connectors.parts import REST, webhook
@@ -27,7 +28,7 @@ class ConnectorScenario(ViewScenario):
         self.files = []
         self.connectors = self.view.connectors
         self.connectors.node = NodeClient(self._answer)
-        self.ask("connectors", method="PATCH", body={"is_enabled": True})
+        self.ask("connectors", method="PATCH", body={"is_enabled": True, "runs_agents": True})
 
     def store_secret(self, name, value, **options):
         self.ask(f"secrets/{name}", method="PUT", body={"value": value, **options})
@@ -48,9 +49,11 @@ class ConnectorScenario(ViewScenario):
         (job,) = self.take(REST)
         headers = json.loads(job.headers)
         inputs = msgspec.Raw(json.dumps(self.job_variables(job)).encode())
-        taken = TakenJob(str(job.key), str(key), "1", "process", "call", headers, job.retries, inputs)
-        places = self.connectors.catalogue.versions[1].calls["call"]
-        work = RestJob(taken, places, self.connectors)
+        taken = TakenJob(
+            str(job.key), str(key), "1", "process", "call", str(job.owner.key), headers, job.retries, inputs
+        )
+        element = self.connectors.catalogue.versions[1].calls[REST, "call"]
+        work = RestJob(taken, element, self.connectors)
         return asyncio.run(work.run(RestClient(self.connectors.networks), NodeClient(self._answer)))
 
     def finish(self, task, **variables):

@@ -3,7 +3,7 @@
 import shutil
 
 import pytest
-from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.connectors import AGENTS_OFF_BY_DEFAULT, OFF_BY_DEFAULT
 from tests.languages.bpmn.build import process, start
 from tests.node.cluster.nodes import Cluster
 from tests.node.rest.client import result_of
@@ -20,6 +20,7 @@ def test_another_view_repeats_the_lost_call_and_serves_the_webhooks(tmp_path, se
     # Only one node knows that this is an earlier cluster.
     cluster.node(2).folder.mkdir()
     (cluster.node(2).folder / OFF_BY_DEFAULT).touch()
+    (cluster.node(2).folder / AGENTS_OFF_BY_DEFAULT).touch()
     with cluster:
         cluster.deploy(process(start()))
         cluster.wait_for_views()
@@ -29,6 +30,7 @@ def test_another_view_repeats_the_lost_call_and_serves_the_webhooks(tmp_path, se
             assert all((it.folder / OFF_BY_DEFAULT).exists() for it in cluster.nodes.values())
             client.store_secret("KEY", SECRET)
             client.switch(True)
+            assert not client.ask("connectors")["runs_agents"]
             keys = []
             for number in range(5):
                 client.deploy(process(start(extensions=webhook(f"v{number}")), task))

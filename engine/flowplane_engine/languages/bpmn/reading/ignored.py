@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE, list_unsupported_by_agent
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE, list_unsupported
 from flowplane_engine.languages.bpmn.missing_values import list_missing_values, list_passed_secrets
 from flowplane_engine.languages.bpmn.problems import name_kind, shorten
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.warnings import Warnings
 
 _CONNECTOR_PREFIXES: Final = ("io.camunda:", "io.camunda.agenticai:")
-_BUILT_IN_CONNECTORS: Final = (REST_TYPE, WEBHOOK_TYPE)
+BUILT_IN_CONNECTORS: Final = (REST_TYPE, WEBHOOK_TYPE, AGENT_TYPE)
 
 _OWNERS: Final = {*BEHAVIORS, "sequenceFlow"}
 _JOBS: Final = {"serviceTask", "sendTask", "businessRuleTask", "scriptTask", "adHocSubProcess", *THROWING}
@@ -83,7 +84,7 @@ _STANDARD: Final = {
 
 def needs_connector_worker(job_type: str) -> bool:
     """Return whether a job type is that of one of Camunda's connectors which the engine lacks."""
-    return job_type.startswith(_CONNECTOR_PREFIXES) and job_type not in _BUILT_IN_CONNECTORS
+    return job_type.startswith(_CONNECTOR_PREFIXES) and job_type not in BUILT_IN_CONNECTORS
 
 
 def check_process(warnings: Warnings, process: XmlElement) -> None:
@@ -118,14 +119,14 @@ def _check_connectors(warnings: Warnings, owner: XmlElement) -> None:
             )
             warnings.add(owner, WarningCode.NEEDS_WORKER, text)
     inbound = document.read_properties(owner).get("inbound.type")
-    if inbound and inbound not in _BUILT_IN_CONNECTORS:
+    if inbound and inbound not in BUILT_IN_CONNECTORS:
         instead = "publish the message" if _has_message(owner) else "start the instance"
         text = (
             f"uses the inbound connector {shorten(inbound)!r}, which is not built in: "
             f"run its own runtime, or {instead} from your application"
         )
         warnings.add(owner, WarningCode.NEEDS_RUNTIME, text)
-    for text in list_unsupported(owner):
+    for text in (*list_unsupported(owner), *list_unsupported_by_agent(owner)):
         warnings.add(owner, WarningCode.CONNECTOR_SETTING, text)
 
 

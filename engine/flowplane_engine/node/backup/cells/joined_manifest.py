@@ -25,6 +25,7 @@ def join_parts(parts: list[Manifest], index: Chain, message_partitions: int) -> 
     manifest.taken_at = parts[0].taken_at
     manifest.message_partitions = message_partitions
     manifest.keeps_connector_jobs = parts[0].keeps_connector_jobs
+    manifest.keeps_agent_jobs = parts[0].keeps_agent_jobs
     manifest.counts = _add_counts(parts)[-MAX_COUNTS:]
     for part in parts:
         # During an upgrade, only the latest release can read all parts.

@@ -33,11 +33,10 @@ def count_unserved_jobs(request: ViewRequest, action: Retry, instances: list[int
         action, instances = follow_calls(database, action, instances)
     rows = database.execute(_BLOCKED_JOBS, (to_json(instances), action.element))
     counts = Counter(name for incident, name in rows if action.includes(incident) and name not in TASK_TYPES)
-    runs_connectors = request.view.stalls.runs_connectors()
     return {
         job_type: count
         for job_type, count in counts.items()
-        if not has_worker(database, job_type, request.now, runs_connectors=runs_connectors)
+        if not has_worker(database, job_type, request.now, request.view.stalls.runs_connector)
     }
 
 

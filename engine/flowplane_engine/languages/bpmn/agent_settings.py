@@ -1,0 +1,81 @@
+"""Finds the settings of an AI agent that the built-in connector cannot carry out."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
+from flowplane_engine.languages.bpmn.http_settings import list_unreadable_headers
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.languages.bpmn.document import XmlElement
+
+AGENT_TYPE: Final = "io.camunda.agenticai:aiagent-job-worker:1"
+PROVIDER: Final = "openaiCompatible"
+STORAGE: Final = "in-process"
+CONTEXT_VARIABLE: Final = "agentContext"
+RESULTS_VARIABLE: Final = "toolCallResults"
+# An element with this property is a client of MCP or A2A, which stands for the tools of another server.
+GATEWAY_PROPERTY: Final = "io.camunda.agenticai.gateway.type"
+
+_CALL_ID: Final = re.compile(r"\btoolCall\s*\.\s*_meta\s*\.\s*id\b")
+_PROMPTS: Final = ("data.systemPrompt.prompt", "data.userPrompt.prompt")
+
+
+def is_agent(xml: XmlElement) -> bool:
+    """Return whether an element has the agent's job type."""
+    job = document.extension(xml, "taskDefinition")
+    return job is not None and document.attribute(job, "type") == AGENT_TYPE
+
+
+def find_structural_fault(xml: XmlElement) -> str:
+    """Return why an agent would never get the results of its tools, or "". The text follows "it"."""
+    if document.kind(xml) != "adHocSubProcess":
+        return "is not an ad hoc subprocess"
+    settings = document.extension(xml, "adHoc")
+    if settings is None or document.attribute(settings, "outputCollection") != RESULTS_VARIABLE:
+        return f"lacks the output collection {RESULTS_VARIABLE}"
+    if not _CALL_ID.search(document.attribute(settings, "outputElement")):
+        return "lacks the output element ={id: toolCall._meta.id, content: toolCallResult}"
+    return ""
+
+
+def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
+    """Yield what an element asks of the agent in vain. Each text follows the element's name."""
+    gateway = document.read_properties(xml).get(GATEWAY_PROPERTY)
+    if gateway and is_agent(xml.getparent()):
+        yield f"is not offered to the chat model, because the built-in agent has no MCP or A2A tools ({gateway[:100]})"
+    if not is_agent(xml):
+        return
+    inputs = {
+        document.attribute(mapping, "target"): document.attribute(mapping, "source")
+        for mapping in document.extensions(xml, "ioMapping", "input")
+    }
+    yield from (f"will get an incident, because it {fault}" for fault in _list_faults(xml, inputs))
+    if inputs.get("data.userPrompt.documents", "").strip("= ") not in ("", "[]", "null"):
+        yield "gets an incident whenever its prompt has documents, which the built-in agent cannot send"
+    if CONTEXT_VARIABLE not in inputs:
+        yield f"lacks the input {CONTEXT_VARIABLE}, so it may share its conversation with other agents"
+    for target in _PROMPTS:
+        for secret in list_secrets(inputs.get(target, ""))[:1]:
+            yield f"has a placeholder for the secret {secret[:100]} in {target}, where it stays plain text"
+
+
+def _list_faults(xml: XmlElement, inputs: dict[str, str]) -> Iterator[str]:
+    if fault := find_structural_fault(xml):
+        yield fault
+    provider = inputs.get("provider.type", "")
+    if _is_other_constant(provider, PROVIDER):
+        yield f"has the provider {provider[:100]!r}: choose {PROVIDER}, with that provider's endpoint for OpenAI's API"
+    storage = inputs.get("data.memory.storage.type", "")
+    if _is_other_constant(storage, STORAGE):
+        yield f"has the memory {storage[:100]!r}: choose {STORAGE}"
+    yield from list_unreadable_headers(xml)
+
+
+def _is_other_constant(source: str, supported: str) -> bool:
+    return source not in ("", supported) and not source.startswith("=")

@@ -1,0 +1,1 @@
+"""An AI agent that handles refunds."""
