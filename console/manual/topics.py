@@ -26,6 +26,7 @@ TOPICS = {
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
     "docs/run/change-log.md": ("view_changes", "view_change"),
     "docs/integrate/connectors.md": ("view_connector",),
+    "docs/integrate/agents.md#switching-agents-on": ("view_connectors_agents",),
     "docs/integrate/events.md": ("view_received_events",),
     "docs/integrate/exports.md": ("view_export",),
     "docs/integrate/events.md#sender-keys": ("view_sender_key",),

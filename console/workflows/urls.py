@@ -154,6 +154,18 @@ urlpatterns = [
     path(f"{_VIEW}/connectors", connectors.connector_list, name="view_connectors"),
     path(f"{_VIEW}/connectors/on", connectors.switch, {"is_enabled": True}, name="view_connectors_on"),
     path(f"{_VIEW}/connectors/off", connectors.switch, {"is_enabled": False}, name="view_connectors_off"),
+    path(
+        f"{_VIEW}/connectors/agents/on",
+        connectors.switch_agents,
+        {"runs_agents": True},
+        name="view_connectors_agents_on",
+    ),
+    path(
+        f"{_VIEW}/connectors/agents/off",
+        connectors.switch_agents,
+        {"runs_agents": False},
+        name="view_connectors_agents_off",
+    ),
     path(f"{_VIEW}/secrets/new", connectors.secret_store, name="view_connector_secret"),
     path(f"{_VIEW}/secrets/<str:secret_name>/delete", connectors.secret_delete, name="view_connector_secret_delete"),
     path(f"{_VIEW}/start", starts.start, name="view_start"),

@@ -1,5 +1,6 @@
-"""Sends canaries through a REST connector, to a receiver that sends them back."""
+"""Sends canaries through a REST connector and an AI agent, to a receiver that sends them back."""
 
+import json
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 _MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -15,6 +16,32 @@ _MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     <zeebe:taskHeaders><zeebe:header key="resultVariable" value="result"/></zeebe:taskHeaders>
   </extensionElements></serviceTask>
 </process></definitions>"""
+_AGENT = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+  xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="calling" isExecutable="true">
+  <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="agent"/>
+  <adHocSubProcess id="agent"><extensionElements>
+    <zeebe:taskDefinition type="io.camunda.agenticai:aiagent-job-worker:1"/>
+    <zeebe:adHoc outputCollection="toolCallResults"
+      outputElement="={{id: toolCall._meta.id, content: toolCallResult}}"/>
+    <zeebe:ioMapping>
+      <zeebe:input target="provider.openaiCompatible.endpoint" source="http://127.0.0.1:{port}/{text}"/>
+      <zeebe:input target="provider.openaiCompatible.authentication.apiKey" source="{{{{secrets.{text}}}}}"/>
+      <zeebe:input target="provider.openaiCompatible.model.model" source="{text}"/>
+      <zeebe:input target="data.userPrompt.prompt" source="{text}"/>
+      <zeebe:input target="agentContext"/>
+    </zeebe:ioMapping>
+  </extensionElements><task id="tool"/></adHocSubProcess>
+</process></definitions>"""
+
+
+class _Chat(BaseHTTPRequestHandler):
+    def do_POST(self):
+        request = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        self.server.received = self.headers["authorization"]
+        message = {"content": f"You said {request['messages'][-1]['content']} with {self.server.received}"}
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(json.dumps({"choices": [{"message": message}]}).encode())
 
 
 class _Echo(BaseHTTPRequestHandler):
@@ -35,4 +62,15 @@ def call_with_secret(shop, name, value):
         key = shop.start("calling")
         server.handle_request()
     assert [f"{name}/{value}" in it for it in server.received] == [True, True]
+    return key
+
+
+def chat_with_secret(shop, name, value):
+    """Send a stored secret's name as a prompt, and its value as the key. Return the key of the instance."""
+    with HTTPServer(("127.0.0.1", 0), _Chat) as server:
+        server.timeout, server.received = 120, ""
+        shop.deploy(_AGENT.format(port=server.server_port, text=name).encode())
+        key = shop.start("calling")
+        server.handle_request()
+    assert server.received == f"Bearer {value}"
     return key

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from playwright.sync_api import expect
 
+from tests.e2e.agent_steps import AgentSteps
 from tests.e2e.application_steps import NAMESPACES, ApplicationSteps
 from tests.e2e.camunda7_steps import report_in_browser
 from tests.e2e.choice_steps import type_choices
@@ -213,3 +214,10 @@ def test_a_new_process_gets_an_unused_id_from_its_name(ada, cluster_id):
     first, second = (name_new_process(FormUser(ada, cluster_id), "Späte Rückgabe") for _ in range(2))
     assert 'process id="spate_ruckgabe"' in first
     assert 'process id="spate_ruckgabe_' in second
+
+
+def test_an_agent_is_modelled_and_its_conversation_stays_text(ada, cluster_id, checker):
+    steps = AgentSteps(ada, cluster_id, checker)
+    steps.wait_for_view()
+    steps.read_conversation(ada.connect_shop(cluster_id))
+    steps.use_template()

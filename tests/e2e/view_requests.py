@@ -10,7 +10,7 @@ from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
-from tests.e2e.connector_call import call_with_secret
+from tests.e2e.connector_call import call_with_secret, chat_with_secret
 from tests.e2e.model_requests import deploy_and_delete, play_models
 from tests.e2e.run_requests import run_by_hand
 from tests.e2e.stack import POLL_SECONDS
@@ -349,6 +349,11 @@ class ViewRequests:
         assert text in self._customer.page(self._address("connectors"))
         # A running instance would change what the test counts.
         self._wait_for_completion(call_with_secret(shop, text, secret))
+        assert self.submit("connectors/agents/off")
+        assert self.submit("connectors/agents/on")
+        self._wait_for_completion(key := chat_with_secret(shop, text, secret))
+        assert f"You said {text} with Bearer ***" in self._customer.page(self._address(f"instances/{key}"))
+        self.expect(200, "GET", f"instances/{key}/conversations")
         assert "Masked values" in self._customer.page(self._address("connectors"))
         self.expect(200, "GET", "secrets")
         self.expect(204, "PUT", "secrets/{request_text}", {"value": secret, "is_setting": True})

@@ -21,6 +21,7 @@ from console.workflows.instances.business_keys import (
     shows_business_keys,
     suggest_filters,
 )
+from console.workflows.instances.conversations import read_conversations
 from console.workflows.instances.decoder import endpoint_of
 from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.instances.instance_search import search_all, search_process
@@ -125,6 +126,7 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
         "step_problem": step_problem,
         "is_canceller_known": any(it["kind"] == "cancel" for it in interventions),
         "problems": _list_problems(shown),
+        "conversations": read_conversations(page, shown, step),
         "waiting": list_waiting_steps(page, shown),
         "timeline": timeline | {"cursor": cursor},
         "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},

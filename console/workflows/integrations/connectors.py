@@ -1,4 +1,4 @@
-"""The switch for REST connectors and inbound webhooks, and the cluster's secrets."""
+"""The switches for connectors and for AI agents, and the cluster's secrets."""
 
 from __future__ import annotations
 
@@ -55,6 +55,18 @@ def switch(page: ViewPage, *, is_enabled: bool) -> HttpResponse:
         return page.render("connectors_switch", {"is_enabled": is_enabled})
     page.change("change_connectors", body={"is_enabled": is_enabled})
     messages.success(page.request, f"The connectors were switched {'on' if is_enabled else 'off'}.")
+    return redirect(page.url("connectors"))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.WORKFLOWS_WRITE)
+def switch_agents(page: ViewPage, *, runs_agents: bool) -> HttpResponse:
+    """Switch the built-in agent on or off, after a confirmation."""
+    if page.request.method == "GET":
+        return page.render("agents_switch", {"runs_agents": runs_agents})
+    is_enabled = page.query("connectors")["is_enabled"]
+    page.change("change_connectors", body={"is_enabled": is_enabled, "runs_agents": runs_agents})
+    messages.success(page.request, f"The agents were switched {'on' if runs_agents else 'off'}.")
     return redirect(page.url("connectors"))
 
 

@@ -66,3 +66,18 @@ def test_a_team_sees_where_a_secret_was_masked_and_marks_it_as_a_setting(view_en
     assert pages.post(f"{view}/secrets/new", secret).status_code == 302
     refusal = api(alice).put(f"/api/v1{view}/secrets/PROJECT", {"value": "a", "is_setting": True}, format="json")
     assert "1.8.0" in refusal.json()["detail"]
+
+
+def test_a_team_switches_agents_apart_from_the_other_connectors(view_engine, cluster, api, browser, alice):
+    view_engine.serve(cluster)
+    view = f"/clusters/{cluster.pk}/view"
+    pages = browser(alice)
+    pages.post(f"{view}/connectors/on")
+    assert "Switch agents off" in text_of(pages, f"{view}/connectors")
+
+    assert "Switch agents on" in pages.post(f"{view}/connectors/agents/off", follow=True).text
+
+    switch = api(alice).get(f"/api/v1{view}/connectors").json()
+    assert (switch["is_enabled"], switch["runs_agents"]) == (True, False)
+    assert "let it finish its conversations" in text_of(pages, f"{view}/connectors/agents/on")
+    assert "Switch agents off" in pages.post(f"{view}/connectors/agents/on", follow=True).text

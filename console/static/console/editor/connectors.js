@@ -1,8 +1,10 @@
-// The element templates of the cluster's two connectors.
+// The element templates of the cluster's connectors.
 window.connectorTemplates = (() => {
   const REQUIRED = { constraints: { notEmpty: true }, optional: false };
   const FEEL = { feel: "required" };
   const SECRET = { ...REQUIRED, description: "Write {{secrets.NAME}} to keep the value out of the model." };
+
+  const GENERAL_TYPES = { "bpmn:ServiceTask": "bpmn:Task", "bpmn:AdHocSubProcess": "bpmn:SubProcess" };
 
   const when = (property, ...oneOf) => ({ condition: { property, oneOf } });
   const oneOf = (names) => ({
@@ -25,7 +27,7 @@ window.connectorTemplates = (() => {
     name,
     description,
     category: { id: "connectors", name: "Connectors" },
-    appliesTo: [elementType.value.endsWith("Task") ? "bpmn:Task" : elementType.value],
+    appliesTo: [GENERAL_TYPES[elementType.value] ?? elementType.value],
     elementType,
     groups: Object.keys(groups).map((label) => ({ id: label, label, openByDefault: true })),
     properties: [...fixed, ...Object.entries(groups).flatMap(([group, fields]) => fields.map((it) => ({ ...it, group })))],
@@ -66,6 +68,48 @@ window.connectorTemplates = (() => {
       input("readTimeoutInSeconds", "Timeout in seconds"),
       field("retries", "Retries", { type: "zeebe:taskDefinition", property: "retries" }, [REQUIRED, { value: "3" }]),
       header("retryBackoff", "Pause before a retry", { description: "For example: PT30S" }),
+      header("errorExpression", "Error expression", FEEL),
+    ],
+  });
+
+  const SERVER = "provider.openaiCompatible";
+  const TEXT = { type: "Text" };
+  const CHECKBOX = { type: "Boolean", feel: "static", optional: undefined, value: false };
+  const answers = (type) => when("data.response.format.type", type);
+  const agent = template("agent", "AI agent", "Lets a chat model choose among the elements inside it.", { value: "bpmn:AdHocSubProcess" }, [
+    hidden("io.camunda.agenticai:aiagent-job-worker:1", { type: "zeebe:taskDefinition", property: "type" }),
+    hidden("toolCallResults", { type: "zeebe:adHoc", property: "outputCollection" }),
+    hidden("={id: toolCall._meta.id, name: toolCall._meta.name, content: toolCallResult}", { type: "zeebe:adHoc", property: "outputElement" }),
+    hidden("openaiCompatible", { type: "zeebe:input", name: "provider.type" }),
+  ], {
+    "Chat model": [
+      input(`${SERVER}.endpoint`, "Endpoint", REQUIRED, { description: "The URL before /chat/completions, at a server with OpenAI’s chat API." }),
+      input(`${SERVER}.authentication.apiKey`, "API key", { description: SECRET.description }),
+      input(`${SERVER}.model.model`, "Model", REQUIRED),
+      input(`${SERVER}.model.parameters.maxCompletionTokens`, "Most tokens in one answer"),
+      input(`${SERVER}.model.parameters.temperature`, "Temperature"),
+    ],
+    Prompts: [
+      input("data.systemPrompt.prompt", "Instructions", TEXT, { description: "Each element inside the agent is a tool. Describe it in its documentation, declare its parameters with fromAi, and set toolCallResult." }),
+      input("data.userPrompt.prompt", "Prompt", TEXT, REQUIRED),
+      // Even without a value, the mapping keeps the conversation within the agent.
+      input("agentContext", "Conversation to continue", FEEL, { optional: false, description: "For example: agent.context" }),
+    ],
+    Limits: [
+      input("data.limits.maxModelCalls", "Most calls of the chat model", REQUIRED, { value: "10" }),
+      input("data.memory.contextWindowSize", "Most messages in one call", REQUIRED, { value: "20" }),
+      input("data.events.behavior", "When an event occurs", oneOf({ WAIT_FOR_TOOL_CALL_RESULTS: "Wait for the running tools", INTERRUPT_TOOL_CALLS: "Cancel the running tools" })),
+    ],
+    Answer: [
+      field("resultVariable", "Result variable", { type: "zeebe:output", source: "=agent" }, [REQUIRED, { value: "agent" }]),
+      input("data.response.format.type", "Format", oneOf({ text: "Text, as responseText", json: "JSON, as responseJson" })),
+      input("data.response.format.schema", "JSON Schema", FEEL, answers("json")),
+      input("data.response.includeAgentContext", "Include the conversation, as context", CHECKBOX),
+    ],
+    Failures: [
+      input(`${SERVER}.timeouts.timeout`, "Timeout", { description: "The default is PT3M." }),
+      field("retries", "Retries", { type: "zeebe:taskDefinition", property: "retries" }, [REQUIRED, { value: "3" }]),
+      header("retryBackoff", "Pause before a retry", { value: "PT10S" }),
       header("errorExpression", "Error expression", FEEL),
     ],
   });
@@ -113,6 +157,7 @@ window.connectorTemplates = (() => {
   // The library's check takes an undefined member for a present one.
   return JSON.parse(JSON.stringify([
     rest,
+    agent,
     start,
     waiting("webhook-catch", "Webhook catch event", "bpmn:IntermediateCatchEvent"),
     waiting("webhook-boundary", "Webhook boundary event", "bpmn:BoundaryEvent"),
