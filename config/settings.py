@@ -28,7 +28,7 @@ from provisioning.domain.notices import NoticeKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
 from tenants.actor import PrincipalKind
-from tenants.cluster_scopes import CLUSTER_SCOPES
+from tenants.cluster_scopes import KNOWN_SCOPES
 from tenants.roles import Role
 
 env = Environment(os.environ)
@@ -266,7 +266,7 @@ SPECTACULAR_SETTINGS = {
     ],
     "ENUM_NAME_OVERRIDES": {
         "StageEnum": [stage.value for stage in Stage],
-        "ClusterScopeEnum": sorted(map(str, CLUSTER_SCOPES)),
+        "ClusterScopeEnum": sorted(map(str, KNOWN_SCOPES)),
         "OperationKindEnum": [kind.value for kind in OperationKind],
         "OperationStateEnum": [state.value for state in OperationState],
         "StepKindEnum": [kind.value for kind in StepKind],

@@ -111,6 +111,7 @@ SENTENCES: dict[str, str] = {
     "coupon.redeemed": "Redeemed a coupon",
     "credential.changed": "Changed a credential",
     "credential.created": "Created a credential",
+    "credential.job_types_changed": "Changed a credential’s job types",
     "credential.revoked": "Revoked a credential",
     "credential.secret_added": "Added a secret to a credential",
     "credential.secret_revoked": "Revoked a credential’s secret",

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from common.errors import InvalidRequest, NotPermitted
+from flowplane_shared.job_types import COMPATIBLE_SCOPES, LIMITED_SCOPE
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -26,6 +27,7 @@ _OF_WORKERS = {
     "user_tasks:work": ClusterScope("Work on user tasks"),
     "models:deploy": ClusterScope("Deploy models"),
 }
+# What an unrestricted credential may do.
 CLUSTER_SCOPES = {
     **_OF_WORKERS,
     "models:delete": ClusterScope("Delete models"),
@@ -36,6 +38,7 @@ CLUSTER_SCOPES = {
     "tasks:manage": ClusterScope("Manage members’ task lists", (Permission.TASKS_WORK, Permission.TASKS_MANAGE)),
     "data:erase": ClusterScope("Erase data, change retention and limits", (_WRITE, Permission.CLUSTERS_DELETE)),
 }
+KNOWN_SCOPES = {**CLUSTER_SCOPES, LIMITED_SCOPE: ClusterScope("Work only on jobs of listed types")}
 WORKER_SCOPES = tuple(sorted(_OF_WORKERS))
 # All the rights over the view that a release without scopes has.
 _OF_EARLIER_RELEASES = ("workflows:read", "variables:read", "workflows:write")
@@ -62,11 +65,17 @@ def find_narrowing(actor: Actor) -> list[str]:
 
 def clean_names(scopes: Iterable[str]) -> list[str]:
     """Return known scopes, sorted. Raises `InvalidRequest`."""
-    names, choice = sorted(set(scopes)), f"Choose from: {', '.join(CLUSTER_SCOPES)}."
-    if unknown := [name for name in names if name not in CLUSTER_SCOPES]:
+    names, choice = sorted(set(scopes)), f"Choose from: {', '.join(KNOWN_SCOPES)}."
+    if unknown := [name for name in names if name not in KNOWN_SCOPES]:
         raise InvalidRequest(f"“{unknown[0]}” is not a scope of a cluster’s credential. {choice}", field="scopes")
     if not names:
         raise InvalidRequest(f"Give at least one scope. {choice}", field="scopes")
+    if LIMITED_SCOPE in names and (bypassing := [name for name in names if name not in COMPATIBLE_SCOPES]):
+        raise InvalidRequest(
+            f"A credential that is limited to job types cannot have {', '.join(bypassing)}, which would bypass its "
+            f"list. It can have only these scopes: {', '.join(sorted(COMPATIBLE_SCOPES))}.",
+            field="scopes",
+        )
     return names
 
 
@@ -85,7 +94,7 @@ def require_grantable(actor: Actor, scopes: Collection[str], *, enforces_scopes:
     """Raise `NotPermitted` if a credential with these scopes can do something in the view that the actor cannot."""
     advice = "give it fewer scopes" if enforces_scopes else "upgrade the cluster to 1.7.0 or later, which has scopes"
     for name in scopes or (CLUSTER_SCOPES if enforces_scopes else _OF_EARLIER_RELEASES):
-        for permission in CLUSTER_SCOPES[name].needs:
+        for permission in KNOWN_SCOPES[name].needs:
             if permission not in actor.permissions:
                 what = (
                     f"A credential with the scope “{name}”"

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -63,6 +64,9 @@ func (c *client) call(ctx context.Context, method, path string, body object) (ob
 	token.SetAuthHeader(request)
 	if method != "GET" {
 		request.Header.Set("Content-Type", "application/json")
+	}
+	// Flowplane stores nothing about a request below view/, so it takes no key there.
+	if method != "GET" && !strings.Contains(path, "/view/") {
 		request.Header.Set("Idempotency-Key", rand.Text())
 	}
 	response, err := c.http.Do(request)

@@ -33,6 +33,7 @@ var clusterCredential = kind{
 			Optional: true, Computed: true, ElementType: types.StringType, Description: "Default: all that the caller may grant.",
 			PlanModifiers: []planmodifier.Set{setplanmodifier.UseStateForUnknown()},
 		},
+		"job_types":             jobTypes,
 		"expires_at":            expiry,
 		"client_id":             outputText,
 		"client_secret":         outputSecret,
@@ -46,11 +47,11 @@ var clusterCredential = kind{
 	},
 	importedBy:       []string{"cluster_id", "id"},
 	secret:           "client_secret",
-	store:            credentials{"/clusters/{cluster_id}/credentials"},
+	store:            clusterCredentials{credentials{"/clusters/{cluster_id}/credentials"}},
 	isHiddenByLimits: true,
 	clusterAttribute: "cluster_id",
 	deletionWarning:  "It is revoked for good. Undoing the deletion of its cluster does not bring it back.",
-	notice:           noticeUnusable,
+	notice:           noticeClusterCredential,
 }
 
 var apiCredential = kind{

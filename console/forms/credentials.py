@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from datetime import UTC, datetime, timedelta
-from typing import Any
+from typing import Any, NamedTuple
 
 from django import forms
 
@@ -13,10 +13,26 @@ from console.forms.names import name_field
 from console.labels import (
     label_for,
 )
-from tenants.cluster_scopes import CLUSTER_SCOPES, WORKER_SCOPES
+from flowplane_shared.job_types import LIMITED_SCOPE
+from tenants.cluster_scopes import KNOWN_SCOPES, WORKER_SCOPES
 from tenants.roles import Permission
 
 _LIFETIMES = [("", "Never"), ("30", "In 30 days"), ("90", "In 90 days"), ("365", "In a year")]
+
+
+class Preset(NamedTuple):
+    """The scopes that a usual kind of client needs."""
+
+    label: str
+    scopes: tuple[str, ...]
+
+
+PRESETS = {
+    "worker": Preset("Worker or application", WORKER_SCOPES),
+    "job-types": Preset("Worker for some job types", (LIMITED_SCOPE,)),
+    # Migrating several instances in one request is a batch operation.
+    "camunda7": Preset("Camunda 7 application", (*WORKER_SCOPES, "workflows:write")),
+}
 
 
 class CredentialForm(forms.Form):
@@ -39,7 +55,7 @@ class ClusterScopesForm(forms.Form):
         super().__init__(*args, **kwargs)
         self.fields["scopes"] = forms.MultipleChoiceField(
             label="Scopes",
-            choices=[(name, scope.label) for name, scope in CLUSTER_SCOPES.items() if name in offered],
+            choices=[(name, scope.label) for name, scope in KNOWN_SCOPES.items() if name in offered],
             widget=forms.CheckboxSelectMultiple,
             help_text="Taking a scope away revokes the current tokens.",
             error_messages={"required": "Select at least one scope."},
@@ -49,8 +65,8 @@ class ClusterScopesForm(forms.Form):
 class ScopedCredentialForm(ClusterScopesForm, CredentialForm):
     """A credential for a cluster whose release enforces scopes."""
 
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        super().__init__(*args, initial={"scopes": WORKER_SCOPES}, **kwargs)
+    def __init__(self, *args: Any, preset: str = "", **kwargs: Any) -> None:
+        super().__init__(*args, initial={"scopes": PRESETS.get(preset, PRESETS["worker"]).scopes}, **kwargs)
         self.fields["scopes"].required = False
         self.fields["scopes"].help_text = (
             "The first six scopes are those that a worker needs. "

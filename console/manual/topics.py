@@ -17,6 +17,7 @@ TOPICS = {
     "docs/billing/prices.md#plans-terms-and-cards": ("plan",),
     "docs/billing/prices.md": ("billing_prices",),
     "docs/billing/usage.md": ("usage",),
+    "docs/build/job-types.md": ("view_credential_job_types",),
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
     "docs/build/encrypted-variables.md": ("view_decoder",),
     "docs/build/documents.md": ("view_documents",),

@@ -189,7 +189,13 @@ _CLUSTER_SETTINGS = (
     ),
     NavPage("Memory and limits", "view_limits", _READ, also=("view_documents",), section=_SIZE),
     NavPage("Connect", "cluster_connect", _CLUSTERS, section=_CONNECT),
-    NavPage("Credentials", "credentials", Permission.CREDENTIALS_READ, also=("credential", "secret"), section=_CONNECT),
+    NavPage(
+        "Credentials",
+        "credentials",
+        Permission.CREDENTIALS_READ,
+        also=("credential", "secret", "view_credential"),
+        section=_CONNECT,
+    ),
     NavPage("Sender keys", "view_sender_keys", _READ, also=("view_sender_key",), section=_CONNECT),
     NavPage(
         "Kafka sources", "view_sources", _READ, also=("view_source",), section=_INTEGRATIONS, keywords="integrations"

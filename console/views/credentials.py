@@ -22,8 +22,9 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
-from console.forms.credentials import ClusterScopesForm, ScopedCredentialForm
+from console.forms.credentials import PRESETS, ClusterScopesForm, ScopedCredentialForm
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
+from flowplane_shared.job_types import LIMITED_SCOPE
 from provisioning import policy, trust
 from provisioning import selectors as clusters
 from provisioning.domain import envfile
@@ -32,7 +33,7 @@ from provisioning.services import access
 from tenants import selectors
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.cluster_scopes import CLUSTER_SCOPES, find_narrowing, list_grantable
+from tenants.cluster_scopes import CLUSTER_SCOPES, KNOWN_SCOPES, find_narrowing, list_grantable
 from tenants.repeats import respond_once
 from tenants.roles import API_SCOPES, Permission
 from tenants.services import NewSecret
@@ -79,6 +80,28 @@ class CredentialScope:
         return refusal.message if refusal else ""
 
     @property
+    def has_job_types(self) -> bool:
+        """Whether the cluster's engine can limit a credential to job types."""
+        return self.cluster is not None and policy.job_types_refusal(self.cluster.situation) is None
+
+    @property
+    def may_read_job_types(self) -> bool:
+        """Whether the actor may see job types, which are workflow state."""
+        return Permission.WORKFLOWS_READ in self.actor.permissions
+
+    @property
+    def offered_scopes(self) -> list[str]:
+        """The scopes that the actor can give to a credential of this cluster."""
+        return list_grantable(self.actor) + ([LIMITED_SCOPE] if self.has_job_types else [])
+
+    @property
+    def presets(self) -> dict[str, str]:
+        """The labels of the presets that the actor can use here, by their names."""
+        if self.cluster is None or self.scopes_refusal:
+            return {}
+        return {name: it.label for name, it in PRESETS.items() if set(it.scopes).issubset(self.offered_scopes)}
+
+    @property
     def url(self) -> str:
         """The URL of the list, which is also the prefix of each credential's URLs."""
         if self.cluster_id:
@@ -121,7 +144,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
     if cluster_id and (is_about_scopes or (scope.may_write and not scope.scopes_refusal)):
         held = row.scopes or list(CLUSTER_SCOPES)
         data = request.POST if is_about_scopes else None
-        scopes_form = ClusterScopesForm(data, offered={*held, *list_grantable(actor)}, initial={"scopes": held})
+        scopes_form = ClusterScopesForm(data, offered={*held, *scope.offered_scopes}, initial={"scopes": held})
         save = partial(access.update_credential, actor=actor, cluster_id=cluster_id, credential_id=credential_id)
         if scopes_form.is_valid() and call_service(scopes_form, partial(save, **scopes_form.cleaned_data)) is not None:
             messages.success(
@@ -148,7 +171,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         "submission": uuid4(),
         "form": form if scope.may_write else None,
         "scopes_form": scopes_form,
-        "cluster_scopes": {name: it.label for name, it in CLUSTER_SCOPES.items() if name in row.scopes},
+        "cluster_scopes": {name: it.label for name, it in KNOWN_SCOPES.items() if name in row.scopes},
     }
     submitted = scopes_form if scopes_form and is_about_scopes else form
     return render(request, "console/credential.html", context, status=status_of(submitted))
@@ -222,7 +245,9 @@ def _creation_form(request: HttpRequest, scope: CredentialScope) -> CredentialFo
     if scope.scopes_refusal and "scopes" not in request.POST:
         return CredentialForm(request.POST or None)
     if scope.cluster_id:
-        return ScopedCredentialForm(request.POST or None, offered=list_grantable(scope.actor))
+        return ScopedCredentialForm(
+            request.POST or None, offered=scope.offered_scopes, preset=request.GET.get("preset", "")
+        )
     return ApiCredentialForm(
         request.POST or None,
         clusters=clusters.cluster_names(scope.actor),

@@ -92,6 +92,7 @@ class Feature(Enum):
         "resumption counts overdue timers, and can shift them."
     )
     CONNECTION_RESERVE = "A full node still admits the console, and reports the limits that refuse its clients."
+    JOB_TYPE_LISTS = "A credential can be limited to job types."
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +198,12 @@ TABLE = (
             Feature.SEALING_KEY_FILE,
         ),
     ),
-    ReleaseEntry("1.10.0", EngineKind.OWN, data_format=8, adds=(Feature.TREE_TIMERS, Feature.CONNECTION_RESERVE)),
+    ReleaseEntry(
+        "1.10.0",
+        EngineKind.OWN,
+        data_format=8,
+        adds=(Feature.TREE_TIMERS, Feature.CONNECTION_RESERVE, Feature.JOB_TYPE_LISTS),
+    ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

@@ -36,6 +36,7 @@ from provisioning.policy.changes import (
     OtherChange,
     change_refusal,
     is_change_relevant,
+    job_types_refusal,
     permission_for_change,
     scopes_refusal,
 )
@@ -73,6 +74,7 @@ __all__ = [
     "is_backup_use_relevant",
     "is_change_relevant",
     "is_control_relevant",
+    "job_types_refusal",
     "maintenance_refusal",
     "may_run_while_stalled",
     "pause_refusal",

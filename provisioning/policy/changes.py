@@ -82,11 +82,20 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
 
 def scopes_refusal(situation: Situation) -> ScopesNotSupported | None:
     """Return why the cluster's credentials cannot have scopes now, or None. A rollback would lock them out."""
-    first, rollout = FIRST_RELEASE_WITH[Feature.SCOPES], situation.rollout
-    if not supports(situation.release, Feature.SCOPES):
-        reason = f"Engine release {situation.release} cannot enforce scopes. Upgrade the cluster to {first} or later."
-    elif rollout and not rollout.is_committed and not supports(rollout.previous_release or first, Feature.SCOPES):
-        reason = f"Scopes can be enforced once the upgrade to {situation.release} has finished."
+    return _refuse_unenforced(situation, Feature.SCOPES, "scopes")
+
+
+def job_types_refusal(situation: Situation) -> ScopesNotSupported | None:
+    """Return why the cluster's credentials cannot be limited to job types now, or None."""
+    return _refuse_unenforced(situation, Feature.JOB_TYPE_LISTS, "lists of job types")
+
+
+def _refuse_unenforced(situation: Situation, feature: Feature, noun: str) -> ScopesNotSupported | None:
+    first, rollout = FIRST_RELEASE_WITH[feature], situation.rollout
+    if not supports(situation.release, feature):
+        reason = f"Engine release {situation.release} cannot enforce {noun}. Upgrade the cluster to {first} or later."
+    elif rollout and not rollout.is_committed and not supports(rollout.previous_release or first, feature):
+        reason = f"{noun.capitalize()} can be enforced once the upgrade to {situation.release} has finished."
     else:
         return None
     return ScopesNotSupported(reason, field="scopes")

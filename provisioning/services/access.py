@@ -15,6 +15,7 @@ from django.conf import settings
 
 from billing import entitlements
 from common.errors import Temporary
+from flowplane_shared.job_types import LIMITED_SCOPE
 from provisioning import policy, selectors, trust
 from provisioning.domain import envfile
 from provisioning.domain.releases import is_managed
@@ -150,6 +151,8 @@ def _describe_audience(cluster: selectors.ClusterDetail, scopes: Sequence[str] =
     """Return what the services of `tenants` must know of a cluster. Raises `ScopesNotSupported`."""
     refusal = policy.scopes_refusal(cluster.situation)
     policy.enforce(refusal if scopes else None)
+    if LIMITED_SCOPE in scopes:
+        policy.enforce(policy.job_types_refusal(cluster.situation))
     return {"audience_id": cluster.row.audience_id, "enforces_scopes": refusal is None}
 
 

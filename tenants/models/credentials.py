@@ -9,6 +9,7 @@ from django.db import models
 from django.db.models import Q
 from django.db.models.functions import Now
 
+from flowplane_shared.job_types import LIMITED_SCOPE
 from tenants.models.organizations import (
     OwnedByOrganization,
 )
@@ -74,6 +75,9 @@ class Credential(OwnedByOrganization):
     last_used_at = models.DateTimeField(null=True, blank=True)
     last_used_address = models.CharField(max_length=45, blank=True)
     revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
+    # Only its cluster has a credential's list of job types. A list from before this time in milliseconds is revoked.
+    job_types_revision = models.BigIntegerField(default=0, db_default=0, editable=False)
+    job_types_revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
 
     class Meta:
         constraints = [
@@ -87,6 +91,11 @@ class Credential(OwnedByOrganization):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def is_limited_to_job_types(self) -> bool:
+        """Whether it gets only the jobs of the types that its cluster lists for it."""
+        return LIMITED_SCOPE in self.scopes
 
 
 class CredentialSecret(OwnedByOrganization):

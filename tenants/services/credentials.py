@@ -16,6 +16,7 @@ from django.db.models import F, Q
 from django.db.models.functions import Now, Upper
 
 from common.errors import EntitlementExceeded, InvalidRequest, NotFound
+from flowplane_shared.job_types import LIMITED_SCOPE
 from tenants import audit, cluster_scopes, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.audit import Changes
@@ -31,7 +32,7 @@ from tenants.services import delegation
 from tenants.services.grants import end_lapsed_grants
 from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_organization
-from tenants.services.revocations import revoke_tokens
+from tenants.services.revocations import revoke_job_type_lists, revoke_tokens
 
 # Rotation needs exactly two secrets: the old and the new.
 MAX_ACTIVE_SECRETS = 2
@@ -236,6 +237,8 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     credential.revoked_at = database_now()
     credential.save(update_fields=["revoked_at"])
     revoke_tokens(credential)
+    if credential.is_limited_to_job_types:
+        revoke_job_type_lists(credential, choose_list_revision(credential))
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
     _end_grants_of(credential)
     for child in _lock_children(credential):
@@ -254,6 +257,41 @@ def lock_for_granting(
 def lock_for_revoking(actor: Actor, credential_id: UUID, audience_id: UUID | None) -> Credential:
     """Lock a credential from which the actor may take one away. Raises `NotFound`, `NotPermitted`."""
     return _lock_live(actor.for_revoking(), credential_id, audience_id)
+
+
+# --- Job types: for provisioning, which brings their list to the cluster ---------------------------------------------
+
+
+def choose_list_revision(credential: Credential) -> int:
+    """Return a revision above those of a credential's lists. As a time, it also exceeds any that a restore has lost."""
+    return max(int(database_now().timestamp() * 1000), credential.job_types_revision + 1)
+
+
+def list_limited_clients(credential: Credential) -> list[str]:
+    """Return the client ids of the credentials of the same cluster that are limited to job types."""
+    rows = Credential.objects.for_organization(credential.organization_id).filter(
+        Q(audience_id=credential.audience_id), revoked_at=None, scopes__contains=[LIMITED_SCOPE]
+    )
+    return list(rows.values_list("client_id", flat=True))
+
+
+@transaction.atomic
+def confirm_job_types(
+    actor: Actor, credential: Credential, scopes: list[str], revision: int
+) -> dict[str, tuple[object, object]]:
+    """Limit a credential whose cluster has stored its list with this revision, and return the changes for the audit.
+
+    Raises:
+        NotFound, NotPermitted.
+    """
+    locked = _lock_live(actor, credential.pk, credential.audience_id)
+    changes: dict[str, tuple[object, object]] = {}
+    # Scopes that this request does not change must not undo somebody else's change during the call to the cluster.
+    if scopes not in (credential.scopes, locked.scopes):
+        changes["scopes"] = (locked.scopes, scopes)
+        _change_cluster_scopes(locked, scopes)
+    revoke_job_type_lists(locked, revision)
+    return changes
 
 
 # --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------
@@ -337,6 +375,8 @@ def _change_cluster_scopes(credential: Credential, scopes: list[str]) -> bool:
         credential.secrets.update(digest=Upper("digest"))
     if before - set(scopes):
         revoke_tokens(credential)
+    if LIMITED_SCOPE in before and LIMITED_SCOPE not in scopes:
+        revoke_job_type_lists(credential, choose_list_revision(credential))
     return bool(set(scopes) - before)
 
 

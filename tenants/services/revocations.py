@@ -36,6 +36,17 @@ def revoke_tokens(credential: Credential, secret_id: UUID | None = None) -> None
         Credential.objects.filter(pk=credential.pk).update(revocation_number=number)
 
 
+def revoke_job_type_lists(credential: Credential, min_revision: int) -> None:
+    """Have a cluster refuse and delete a credential's lists below a revision, also after a restore.
+
+    Needs a transaction, as `revoke_tokens` does.
+    """
+    if credential.audience_id is not None and min_revision > credential.job_types_revision:
+        credential.job_types_revision = min_revision
+        credential.job_types_revocation_number = _take_number(credential.audience_id)
+        credential.save(update_fields=["job_types_revision", "job_types_revocation_number"])
+
+
 @transaction.atomic
 def revoke_all_tokens(audience_id: UUID, *, names_credentials: bool) -> Audience:
     """Revoke all tokens of a cluster by raising their version, and return the changed audience.
@@ -101,11 +112,15 @@ def list_revocations(audience_id: UUID) -> list[tuple[str, int]]:
     """Return the newest revocations in their order, each with its subject and its number. One query.
 
     A subject is a token's `sub` or `sid`, or `version-N` for all tokens below that version, which is always listed.
+    The subjects for lists of job types are those of `flowplane_shared.job_types.name_revocation`.
     """
     credentials = Credential.objects.filter(audience=audience_id, revocation_number__gt=0)
     secrets = CredentialSecret.objects.filter(credential__audience=audience_id, revocation_number__gt=0)
+    with_lists = Credential.objects.filter(audience=audience_id, job_types_revocation_number__gt=0)
+    list_subject = Concat(Value("j-"), "client_id", Value("-"), Cast("job_types_revision", CharField()))
     rows = credentials.values_list("client_id", "revocation_number").union(
-        secrets.values_list(Cast("id", CharField()), "revocation_number")
+        secrets.values_list(Cast("id", CharField()), "revocation_number"),
+        with_lists.values_list(list_subject, "job_types_revocation_number"),
     )
     audience = Audience.objects.filter(pk=audience_id, version_revocation_number__gt=0)
     subject = Concat(Value("version-"), Cast("revoked_below_version", CharField()))

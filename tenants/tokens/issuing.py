@@ -14,8 +14,9 @@ from django.db.models import Q, Subquery
 from django.db.models.functions import Now
 
 from common.errors import NotFound, Temporary
+from flowplane_shared.job_types import LIMITED_SCOPE, LIMITED_SUFFIX
 from tenants.actor import Actor
-from tenants.cluster_scopes import CLUSTER_SCOPES
+from tenants.cluster_scopes import KNOWN_SCOPES
 from tenants.errors import DEBT_REASON, InvalidClient, InvalidScope, InvalidTarget
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.roles import VIEW_SCOPES, Permission
@@ -122,6 +123,8 @@ def _target(credential: Credential, audience: str) -> list[str]:
             return [str(settings.API_AUDIENCE)]
     elif audience in ("", str(credential.audience_id)):
         if found := _find_open_audience(credential.audience_id):
+            if credential.is_limited_to_job_types:
+                return found.list_values(LIMITED_SUFFIX)
             # An engine that would ignore the scopes refuses this audience.
             return found.list_values("/scoped" if credential.scopes else "")
         raise InvalidTarget("This client's cluster has been deleted.")
@@ -133,7 +136,10 @@ def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
     requested = without_neutral(scopes)
     if credential.audience_id is not None:
         # Clients of engines send the scopes of other token issuers.
-        requested &= {*Permission, *CLUSTER_SCOPES}
+        requested &= {*Permission, *KNOWN_SCOPES}
+        # A worker's settings need not change when its credential is limited.
+        if credential.is_limited_to_job_types and "jobs:work" in requested:
+            requested = requested - {"jobs:work"} | {LIMITED_SCOPE}
         if requested and not credential.scopes:
             raise InvalidScope("This credential has full access to its engine and cannot be narrowed. Omit the scope.")
     if missing := sorted(requested - set(credential.scopes)):

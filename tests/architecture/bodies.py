@@ -85,6 +85,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/time-zone"): {"time_zone": "Europe/Berlin"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits"): {"type": "pay", "concurrent_jobs": 1},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits/deletion"): {"type": "pay"},
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/view/credentials/<uuid:credential_id>/job-types"): {
+        "job_types": ["pay"]
+    },
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables"): {"name": "A", "value": "1"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables/deletion"): {"name": "orders"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages/deletion"): {"name": "paid"},

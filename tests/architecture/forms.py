@@ -44,6 +44,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
     "/clusters/<uuid:cluster_id>/view/time-zone": {"time_zone": "Europe/Berlin"},
     "/clusters/<uuid:cluster_id>/view/job-limit": {"type": "pay", "concurrent_jobs": 1},
+    "/clusters/<uuid:cluster_id>/view/credentials/<uuid:credential_id>/job-types": {"job_types": "pay"},
     "/clusters/<uuid:cluster_id>/view/cluster-variables/edit": {
         "name": "orders",
         "value": "1",

@@ -6,6 +6,7 @@ import json
 from base64 import b64encode
 from typing import Any
 from urllib.parse import urlencode
+from uuid import UUID
 
 import pytest
 
@@ -15,7 +16,7 @@ from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from provisioning.services.closing.requests import close
-from tenants.models import IdentityProvider
+from tenants.models import Credential, IdentityProvider
 from tenants.services import device_codes
 from tenants.services.support_access import grant_access
 from tests.architecture.conftest import TenantResources
@@ -41,6 +42,11 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/api-credentials/<uuid:credential_id>"): {"is_disabled": True},
     ("patch", "/api/v1/clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"): {"is_disabled": True},
 }
+
+
+def adopt_credentials(cluster_id: UUID, engine: ViewEngine) -> None:
+    """Let a cluster's credentials follow it to the audience of the engine that serves it."""
+    Credential.objects.filter(audience=cluster_id).update(audience=engine.audience_id)
 
 
 def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, method: str = "post") -> dict[str, str]:
@@ -87,6 +93,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             prepare_step(engine, route.pattern.partition("/view/")[2])
         if "draft_id" in route.pattern:
             ids |= engine.add_draft()
+        if "/view/credentials/" in route.pattern:
+            adopt_credentials(cluster_id, engine)
         if "job-limit" in route.pattern:
             engine.request("POST", "/view/v1/job-limits", json={"type": "pay", "concurrent_jobs": 9})
         if "time-zone" in route.pattern:

@@ -12,7 +12,15 @@ from provisioning.models import Operation
 from tenants.models import AuditEvent
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import rolled_back
-from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for
+from tests.architecture.preparation import (
+    BODIES,
+    PAYING,
+    VERIFYING,
+    adopt_credentials,
+    prepare_cluster,
+    ready,
+    server_for,
+)
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import set_role
 from tests.factories import make_invitation, make_person, sign_in_with_factor
@@ -168,6 +176,7 @@ def test_every_read(endpoints, ready, api, view_engine, subtests):
                 turn_rules_on()
             if endpoint.is_of_view or route.pattern.endswith("/nodes"):
                 view_engine.serve(ready.cluster)
+                adopt_credentials(ready.cluster.pk, view_engine)
             ids = ready.ids_for(route.pattern)
             check_read(endpoint, client, ids | of_view if endpoint.is_of_view else of_view | ids)
 

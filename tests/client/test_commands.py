@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 import flowplane_client
+from console.forms.credentials import PRESETS
 from flowplane_client.assistant.shortening import encode_result
 from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools
 from flowplane_client.cli import env_files
@@ -19,6 +20,7 @@ from flowplane_client.cli.main import main
 from flowplane_client.cli.output import format_money, format_preview
 from flowplane_client.errors import InvalidRequest
 from flowplane_client.operations import OPERATIONS
+from flowplane_shared.job_types import LIMITED_SCOPE
 from provisioning.domain.envfile import FORMATS
 from tenants.cluster_scopes import WORKER_SCOPES
 
@@ -34,6 +36,8 @@ def flowctl(server, pauses):
 def test_the_client_agrees_with_the_server():
     assert set(env_files.FORMATS) == set(FORMATS)
     assert set(env_files.WORKER_SCOPES.split()) == set(WORKER_SCOPES)
+    assert set(env_files.PRESETS["camunda7"].split()) == set(PRESETS["camunda7"].scopes)
+    assert env_files.LIMITED_SCOPE == LIMITED_SCOPE
     source = "".join(path.read_text() for path in Path(flowplane_client.__file__).parent.rglob("*.py"))
     named = re.findall(r'(?:iterate|change_cluster|_read|preview_call)\((?:get_client\(\), )?"(\w+)"', source)
     assert set() < set(named) <= set(OPERATIONS)

@@ -219,6 +219,30 @@ def test_changes_happen_in_place_and_keep_their_spelling(project, owner, colleag
     assert owner.api("GET", f"/members/{project.state('member')['member_id']}")["role"] == "viewer"
 
 
+def test_a_credential_is_limited_to_job_types(project, owner):
+    worker = project.state("cluster_credential")
+    path = f"/clusters/{worker['cluster_id']}/view/credentials/{{}}/job-types"
+    project.change("cluster_credential", job_types=["pack", "ship"])
+    assert "The scopes would bypass the job types" in project.run("plan", status=1)
+    project.change("cluster_credential", scopes=["jobs:work_listed"])
+    assert "0 added, 1 changed" in project.run("apply", "-auto-approve", ONLY_WORKER)
+    assert owner.api("GET", path.format(worker["id"]))["job_types"] == ["pack", "ship"]
+
+    owner.api("PUT", path.format(worker["id"]), {"job_types": ["pay"]})
+    assert "0 added, 1 changed" in project.run("apply", "-auto-approve", ONLY_WORKER)
+    assert owner.api("GET", path.format(worker["id"]))["job_types"] == ["pack", "ship"]
+    project.run("apply", "-auto-approve", ONLY_WORKER, "-replace=flowplane_cluster_credential.worker")
+    path = path.format(project.state("cluster_credential")["id"])
+    assert owner.api("GET", path)["job_types"] == ["pack", "ship"]
+    owner.wait_for_operation(owner.api("POST", f"/clusters/{worker['cluster_id']}/suspend", {}))
+    assert "Its job types were not compared" in project.run("plan", ONLY_WORKER)
+    owner.wait_for_operation(owner.api("POST", f"/clusters/{worker['cluster_id']}/resume", {}))
+
+    project.change("cluster_credential", job_types=None, scopes=worker["scopes"])
+    project.apply()
+    assert owner.api("GET", path)["is_limited"] is False
+
+
 def test_drift_is_found_and_undone(project, owner):
     cluster = f"/clusters/{project.state('cluster')['id']}"
     drift = {

@@ -4,6 +4,7 @@ import socket
 from base64 import b64encode
 from urllib.parse import quote
 
+import pytest
 import requests
 
 from embedded.errors import SetupError
@@ -400,7 +401,22 @@ class ViewRequests:
         assert text in self._customer.page(self._address("cluster-variables"))
         assert self.submit("cluster-variables/delete?name={request_text}")
         self.expect(404, "POST", "cluster-variables/deletion", {"name": text})
+        self._limit_credential(text)
         self._use_change_log(text)
+
+    def _limit_credential(self, text):
+        credentials = f"{self._view.removesuffix('/view')}/credentials"
+        created = self._customer.api("POST", credentials, {"name": "limited", "scopes": ["jobs:work"]})
+        path = f"credentials/{created['id']}/job-types"
+        self.expect(200, "PUT", path, {"job_types": [text, self._names["job_type"]]})
+        self.expect(400, "PUT", path, {"job_types": [text], "scopes": [text[:40]]})
+        self.expect(400, "PUT", path, {"job_types": [text]}, {"Idempotency-Key": "limit"})
+        assert self.submit(path, job_types=text)
+        with pytest.raises(SetupError, match="returned 422"):
+            self.submit(path, job_types=text * 100)
+        assert text in self._customer.page(self._address(path))
+        assert self.expect(200, "GET", path).json()["job_types"] == [text]
+        assert self._customer.request("DELETE", f"{credentials}/{created['id']}").ok
 
     def _use_change_log(self, text):
         deletion, _, creation = self.expect(200, "GET", "changes?kind=cluster_variable&name={request_text}").json()[

@@ -23,6 +23,7 @@ from flowplane_client.cli import (
     common,
     env_files,
     imports,
+    job_types,
     output,
     repairs,
     time_zone,
@@ -118,7 +119,7 @@ def walk(command: click.Command = main, path: str = "flowctl") -> Iterator[tuple
 
 for _command in (
     *(account.login, account.logout, account.whoami, account.contexts, account.usage),
-    *(clusters.clusters, clusters.wait, backups.backups, env_files.env, api.api),
+    *(clusters.clusters, clusters.wait, backups.backups, env_files.env, job_types.job_types, api.api),
     *(workflows.check, workflows.deploy, workflows.start, workflows.problems, imports.imports, time_zone.time_zone),
     *(repairs.retry, repairs.retry_now, repairs.move_timer, repairs.suspend, repairs.resume),
 ):

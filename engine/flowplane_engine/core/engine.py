@@ -28,6 +28,7 @@ from flowplane_engine.core.commands.incidents import resolve_incident
 from flowplane_engine.core.commands.instructions.instructor import Instructor
 from flowplane_engine.core.commands.instructions.request import Instructions
 from flowplane_engine.core.commands.job_leases import ANY_LEASE, check_lease, lease_jobs
+from flowplane_engine.core.commands.job_type_lists import drop_lists, store_list
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import (
     Modification,
@@ -586,6 +587,21 @@ class Engine:
         """Set or delete a cluster variable, and return it."""
         with logging_changes(self._tokens, author, ChangeKind.CLUSTER_VARIABLE):
             return change_variable(self._tokens, variable, expected_version, max_format)
+
+    def store_job_type_list(
+        self,
+        client_id: str,
+        job_types: list[str],
+        min_revision: int,
+        next_revision: int,
+        max_format: int = LATEST_FORMAT,
+    ) -> requests.JobTypeList:
+        """Limit a credential to job types, and return its list."""
+        return store_list(self._tokens, client_id, job_types, min_revision, next_revision, max_format)
+
+    def drop_job_type_lists(self, min_revisions: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
+        """Delete the lists of credentials that are older than these revisions."""
+        drop_lists(self._tokens, min_revisions, max_format)
 
     def erase_changes(self, ids: set[int], *, with_names: bool) -> None:
         """Erase the values of entries in the change log."""

@@ -203,7 +203,7 @@ def connect_parts(
         service = basic.route
     server = server_class(calls, service, identify=basic.identify if basic else None)
     access = AccessRoutes(revocations, verifier, basic, server, journal)
-    sharing = AccessSharing(node, revocations, tokens, journal, access)
+    sharing = AccessSharing(node, revocations, tokens, journal, access, commands)
     if verifier and sharing.has_peers:
         guard_server(server, sharing.lease, verifier)
     fence = Fence(node, settings)

@@ -13,6 +13,7 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.types import Json
+from flowplane_shared.job_types import LIMITED_SCOPE
 
 _Input = TypeVar("_Input", bound=msgspec.Struct)
 _Body = TypeVar("_Body")
@@ -33,6 +34,8 @@ class Scope(StrEnum):
     WRITE_MODELS = "models:write"
     ERASE = "data:erase"
     WORK_JOBS = "jobs:work"
+    # A route that accepts this one must reach jobs only through commands (`node.gateway.limited_callers`).
+    WORK_LISTED_JOBS = LIMITED_SCOPE
     READ_INSTANCES = "instances:read"
     WRITE_INSTANCES = "instances:write"
     PUBLISH = "messages:publish"
@@ -41,12 +44,17 @@ class Scope(StrEnum):
     DELETE_MODELS = "models:delete"
 
 
+# What a route accepts if a credential that is limited to some job types may use it.
+WORKER_SCOPES = (Scope.WORK_JOBS, Scope.WORK_LISTED_JOBS)
+
+
 def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
     """Raise `Refused` unless a token has one of the accepted scopes. None stands for a token without scopes."""
     if granted is not None and granted.isdisjoint(accepted):
         lack = "has scopes, and none covers this call"
-        if accepted:
-            lack = f"lacks the scope {' or '.join(accepted)}"
+        # Whoever lacks both scopes for jobs needs to hear only of the usual one.
+        if named := [scope for scope in accepted if scope is not Scope.WORK_LISTED_JOBS]:
+            lack = f"lacks the scope {' or '.join(named)}"
         raise Refused(f"The access token {lack}.", RpcStatus.PERMISSION_DENIED)
 
 

@@ -17,7 +17,7 @@ from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
 from tenants.api.serializers import CredentialChangeBody
 from tenants.api.times import InstantField
-from tenants.cluster_scopes import CLUSTER_SCOPES
+from tenants.cluster_scopes import KNOWN_SCOPES
 from tenants.tags import (
     MAX_KEY_LENGTH,
     MAX_TAGS,
@@ -251,10 +251,11 @@ class TimeRestore(StrictSerializer):
     as_of = InstantField("The time whose data the cluster gets.")
 
 
-def _scopes_field(help_text: str) -> Any:
-    meanings = " ".join(f"`{name}`: {scope.label}." for name, scope in CLUSTER_SCOPES.items())
+def make_scopes_field(help_text: str) -> Any:
+    """Return a field for the scopes of a cluster's credential."""
+    meanings = " ".join(f"`{name}`: {scope.label}." for name, scope in KNOWN_SCOPES.items())
     kind = documented(
-        serializers.ListField, type="array", minItems=1, items={"type": "string", "enum": sorted(CLUSTER_SCOPES)}
+        serializers.ListField, type="array", minItems=1, items={"type": "string", "enum": sorted(KNOWN_SCOPES)}
     )
     return kind(
         child=serializers.CharField(max_length=40),
@@ -268,13 +269,15 @@ def _scopes_field(help_text: str) -> Any:
 class ClusterCredentialChange(CredentialChangeBody):
     """Changes to a cluster's credential. Omitted fields are unchanged. A null `expires_at` means no expiry."""
 
-    scopes = _scopes_field("Taking a scope away revokes the credential's tokens.")
+    scopes = make_scopes_field("Taking a scope away revokes the credential's tokens.")
 
 
 class CredentialCreation(StrictSerializer):
     """A credential for one cluster."""
 
     name = NameField(allow_blank=False, help_text="Who uses the credential, for people.")
-    scopes = _scopes_field("By default all that you may grant. If that is everything, the response has an empty list.")
+    scopes = make_scopes_field(
+        "By default all that you may grant. If that is everything, the response has an empty list."
+    )
     has_secret = serializers.BooleanField(default=True, help_text="False for one that will only have trust rules.")
     expires_at = ExpiryField()

@@ -6,6 +6,7 @@ from django.urls import path
 
 from provisioning.api.view.alert_mails import AlertMailsView
 from provisioning.api.view.download import InstanceDownloadView, PerformanceDownloadView, WorkflowDownloadView
+from provisioning.api.view.job_types import CredentialJobTypesView
 from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
@@ -18,6 +19,7 @@ from provisioning.workflows.contract import ROUTES
 urlpatterns = [
     path("alert-mails", AlertMailsView.as_view()),
     path("changes/<str:change_id>/undo", UndoView.as_view()),
+    path("credentials/<uuid:credential_id>/job-types", CredentialJobTypesView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
     path("instances/<str:instance_key>/current-variables", CurrentVariablesView.as_view()),

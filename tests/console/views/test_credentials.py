@@ -52,6 +52,19 @@ def test_a_new_secret_is_shown_once_with_the_env_file(browser: Browser, alice: P
         assert secret not in session.get(other_url).content.decode()
 
 
+def test_a_preset_selects_scopes(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
+    session, url = browser(alice), page("credentials", orders.row.pk)
+
+    def select(label: str) -> list[str]:
+        (address,) = re.findall(f'href="([^"]+)">{label}<', session.get(url).text)
+        return sorted(re.findall(r'name="scopes" value="([^"]+)"[^>]* checked', session.get(address).text))
+
+    assert select("Camunda 7 application") == [*WORKER_SCOPES, "workflows:write"]
+    created = session.post(url, {"name": "warehouse", "scopes": select("Worker for some job types")})
+    assert created.context["credential"].scopes == ["jobs:work_listed"]
+    assert "gets no job until you have entered its job types" in created.text
+
+
 def test_a_credential_is_a_workers_by_default(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session, url = browser(alice), page("credentials", orders.row.pk)
     assert sorted(re.findall(r'name="scopes" value="([^"]+)"[^>]* checked', session.get(url).text)) == [*WORKER_SCOPES]

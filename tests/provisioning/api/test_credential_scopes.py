@@ -20,7 +20,7 @@ from provisioning.planner import RemoveCluster, RetireNodes
 from provisioning.reconciler import engine_access
 from provisioning.workflows.audit_rules import RULES
 from tenants import tokens
-from tenants.cluster_scopes import CLUSTER_SCOPES, WORKER_SCOPES
+from tenants.cluster_scopes import CLUSTER_SCOPES, KNOWN_SCOPES, WORKER_SCOPES
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
 from tenants.roles import Role
 from tenants.services.revocations import list_revocations, revoke_expired
@@ -172,7 +172,7 @@ def test_the_engine_demands_of_a_credential_what_flowplane_demands_of_a_member()
     needs = {name: rule.needs.replace("clusters:delete", "data:erase") for name, rule in RULES.items() if rule.needs}
     routes = [*VIEW_TABLE.routes, *list_routes()]
     assert needs == {route.handler.__name__: route.credential_needs for route in routes if route.credential_needs}
-    assert set(Scope) - {"credential", "tasks:work"} == CLUSTER_SCOPES.keys()
+    assert set(Scope) - {"credential", "tasks:work"} == KNOWN_SCOPES.keys()
 
 
 def test_a_revocation_is_sent_until_the_node_has_it_and_again_to_a_new_node(owner, cluster, region, node):

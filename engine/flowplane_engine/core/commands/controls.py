@@ -44,7 +44,7 @@ def adopt_controls(tokens: Tokens, controls: Controls) -> None:
         if before != after:
             require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             tokens.emit(LedgerReset())
-        if controls.time_zone:
+        if controls.time_zone or controls.job_type_lists:
             require_format(tokens, INBOX_FORMAT, INBOX_FORMAT)
         tokens.emit(ControlsChanged(controls, tokens.state.now))
         tokens.budgets.read_limits()

@@ -156,12 +156,20 @@ class Pause(msgspec.Struct, array_like=True, frozen=True, gc=False):
         return Pause(self.process_id, began_at, ended_at)
 
 
+class JobTypeList(msgspec.Struct, array_like=True, frozen=True):
+    """The job types to which a credential is limited. The revision rises whenever the list loses one."""
+
+    job_types: tuple[str, ...]
+    revision: int
+
+
 class Controls(_Request, tag=9):
     """What people have set for the whole cluster, on the first partition. A limit of 0 means its default.
 
     `pauses` has the lasting and the latest pauses, in the order of their beginnings. It is empty with a single
     partition, and while a node does not read data format 7. Only Camunda 7's clients and models see `tenant_id`.
     Those models have their local times in `time_zone`, or in UTC while nobody has chosen one.
+    `job_type_lists` is by the credentials' client ids, and needs data format 8.
     """
 
     paused: tuple[str, ...] = ()
@@ -174,6 +182,7 @@ class Controls(_Request, tag=9):
     tenant_id: str = ""
     current_import: ImportStatus | None = None
     time_zone: str = ""
+    job_type_lists: dict[str, JobTypeList] = {}
 
     def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
         """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""

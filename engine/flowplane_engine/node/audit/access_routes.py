@@ -44,6 +44,7 @@ class AccessRoutes:
         journal: ChangeJournal,
     ) -> None:
         self.on_revocation: Callable[[], None] = lambda: None
+        self.checks_tokens = verifier is not None
         self._revocations = revocations
         self._verifier = verifier
         self._basic = basic

@@ -16,12 +16,14 @@ import msgspec
 
 from flowplane_engine.node.audit.access_lease import ACCESS_TOPIC, AccessLease, CallPeer
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
+from flowplane_engine.node.audit.revoked_lists import drop_revoked_lists
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.access.kept_tokens import KeptToken, KeptTokens
 
 if TYPE_CHECKING:
     from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.gateway.access.revocations import Revocations
+    from flowplane_engine.node.gateway.commands import Commands
     from flowplane_engine.node.partitions.node import Node
 
 _CHECK_SECONDS: Final = 0.5
@@ -50,7 +52,13 @@ class AccessSharing:
     """Sends other nodes only what they lack. A restarted node gets everything again, as its disk may be new."""
 
     def __init__(
-        self, node: Node, revocations: Revocations, tokens: KeptTokens, journal: ChangeJournal, access: AccessRoutes
+        self,
+        node: Node,
+        revocations: Revocations,
+        tokens: KeptTokens,
+        journal: ChangeJournal,
+        access: AccessRoutes,
+        commands: Commands,
     ) -> None:
         self.has_peers = node.layout.is_cluster or node.layout.cells > 1
         self.lease = AccessLease(node, revocations, access)
@@ -59,6 +67,7 @@ class AccessSharing:
         self._tokens = tokens
         self._journal = journal
         self._access = access
+        self._commands = commands
         node.serve_access = self._hear
         access.on_revocation = node.idling.note_work
         process_name = secrets.token_bytes(8)
@@ -76,6 +85,8 @@ class AccessSharing:
     async def run(self) -> None:
         """Run until cancelled. A single node without tokens returns at once."""
         work = [self._access.watch_keys(self._node.idling.pause)]
+        if self._access.checks_tokens:
+            work.append(drop_revoked_lists(self._node, self._commands, self._revocations))
         if self.has_peers:
             work += [self._tell_regularly(), self.lease.run()]
         await asyncio.gather(*work)

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.server import RpcServer
     from flowplane_engine.node.server.http import Responder
     from flowplane_engine.node.server.http_head import HttpHead
+    from flowplane_engine.node.server.method import OwnHandler
 
 _NO_MAJORITY: Final = (
     "This node cannot reach enough other nodes to learn of revoked tokens. Nothing was done. Try again soon."
@@ -33,10 +34,10 @@ def guard_server(server: RpcServer, lease: AccessLease, verifier: TokenVerifier)
             raise Refused(_NO_MAJORITY, RpcStatus.UNAVAILABLE)
         return service(head)
 
-    def admit(authorize: Callable[[str], None], header: str) -> None:
+    def admit(authorize: Callable[[str], OwnHandler | None], header: str) -> OwnHandler | None:
         if not lease.is_valid:
             raise Refused(_NO_MAJORITY, RpcStatus.UNAVAILABLE)
-        authorize(header)
+        return authorize(header)
 
     server.find_wait = lease.find_wait
     server.service = route

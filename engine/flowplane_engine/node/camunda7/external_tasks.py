@@ -16,10 +16,11 @@ from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variab
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, ReadErrorDetails, Report
+from flowplane_engine.node.gateway.limited_callers import refuse_job_types
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.camunda7.names import LOGGED_DETAILS_PATH
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import WORKER_SCOPES, Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ _MAX_TOPICS: Final = 1000
 _Duration: TypeAlias = Annotated[int, msgspec.Meta(gt=0)]
 _Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
 
-route = make_router(Scope.WORK_JOBS)
+route = make_router(*WORKER_SCOPES)
 
 
 class _WorkerBody(Body):
@@ -134,6 +135,13 @@ async def _fetch_and_lock(request: Camunda7Request) -> bytes:
         raise Refused("User tasks are not external tasks. Find them at /task.")
     if not limit:
         return b"[]"
+    commands = request.cluster.commands
+    unlisted: set[str] = set()
+    if commands.caller is not None:
+        unlisted = by_name.keys() - await commands.select_job_types(by_name)
+        by_name = {name: topic for name, topic in by_name.items() if name not in unlisted}
+        if unlisted and not by_name:
+            raise refuse_job_types(unlisted)
     for name, topic in list(by_name.items()):
         if not await selects_tenant(request.cluster, topic.tenant_id_in, without_tenant=topic.without_tenant_id):
             del by_name[name]
@@ -148,8 +156,11 @@ async def _fetch_and_lock(request: Camunda7Request) -> bytes:
         if filters or body.sorting:
             queries[name] = filters | {"topicName": name, "sorting": order}
     with request.cluster.presence.waiting(by_name, body.worker_id):
-        await request.cluster.commands.yield_to_view(by_name)
+        await commands.yield_to_view(by_name)
         tasks = await Poll(request.cluster, fetches, queries, limit).run(body.async_response_timeout)
+    # Clients ask for all their topics at once, so the refusal of some must not keep the tasks of the others waiting.
+    if unlisted and not tasks:
+        raise refuse_job_types(unlisted)
     return b"[%b]" % b",".join(task.content for task in tasks)
 
 
@@ -226,7 +237,7 @@ def _set_retries(request: Camunda7Request) -> Reply[bytes]:
     return request.cluster.run(request.key, Report(work))
 
 
-@route("GET", "/external-task/{id}/errorDetails", scopes=(Scope.READ_INSTANCES, Scope.WORK_JOBS))
+@route("GET", "/external-task/{id}/errorDetails", scopes=(Scope.READ_INSTANCES, *WORKER_SCOPES))
 def _get_error_details(request: Camunda7Request) -> Reply[HttpResponse | None]:
     return request.cluster.run(request.key, ReadErrorDetails()).convert(_describe_details)
 

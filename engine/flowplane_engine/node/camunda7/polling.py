@@ -8,6 +8,7 @@ reading the whole queue, so it names the candidates of such a topic. Other cells
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import random
 import time
 from collections import Counter
@@ -28,6 +29,7 @@ from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, LockedTask, QueueHead, ReadQueues, Report
 from flowplane_engine.node.gateway.camunda7.external_tasks import list_heads, make_request
 from flowplane_engine.node.gateway.catching_up import catch_up
+from flowplane_engine.node.gateway.limited_callers import refuse_job_types
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES, HandedJob
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
@@ -83,6 +85,22 @@ class Poll:
 
     async def run(self, wait_ms: int) -> list[LockedTask]:
         """Return locked tasks as soon as there are any, or none when the time is over."""
+        tasks = await self._find_tasks(wait_ms)
+        if tasks and self._cluster.commands.caller is not None:
+            try:
+                await self._check_topics()
+            except BaseException:
+                self._release_all(tasks)
+                raise
+        return tasks
+
+    async def _check_topics(self) -> None:
+        """A limited caller's list may have lost a topic during the wait."""
+        topics = {fetch.topic for fetch in self._topics}
+        if unlisted := topics.difference(await self._cluster.commands.select_job_types(topics)):
+            raise refuse_job_types(unlisted)
+
+    async def _find_tasks(self, wait_ms: int) -> list[LockedTask]:
         deadline = time.monotonic() + wait_ms / 1000
         is_short = wait_ms < _SHORT_WAIT_MS
         if is_short:
@@ -260,8 +278,10 @@ class Poll:
 
     async def _unlock(self, key: int, deadline: int) -> None:
         """If this fails, the deadline frees the task."""
+        # The worker may have lost its right to this task.
+        cluster = dataclasses.replace(self._cluster, commands=self._cluster.commands.limit_to(None))
         with suppress(Refused, *NODE_ERRORS):
-            await self._cluster.run(key, Report(ExternalWork(ExternalAction.UNLOCK, deadline=deadline)))
+            await cluster.run(key, Report(ExternalWork(ExternalAction.UNLOCK, deadline=deadline)))
 
 
 async def _gather(calls: Mapping[int, Awaitable[_Result]], errors: list[BaseException]) -> dict[int, _Result]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from functools import cache, partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -32,7 +33,7 @@ from flowplane_engine.node.camunda7.unsupported import UnsupportedCalls
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.attachments import TRANSFERS_AT_ONCE
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.rest.service import check_access, describe_outcome, read_parameters
+from flowplane_engine.node.rest.service import check_access, choose_commands, describe_outcome, read_parameters
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import TIME_ZONE, UNKNOWN_KEY
@@ -42,6 +43,7 @@ from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, Dialect
 from flowplane_engine.protocol.routes.exported import read_view_routes
 from flowplane_engine.protocol.routes.table import Match, RouteTable
 from flowplane_engine.support.replies import Reply
+from flowplane_shared.job_types import LIMITED_SCOPE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -146,8 +148,11 @@ class Camunda7Service:
     ) -> Reply[HttpResponse]:
         TRACEPARENT.set(head.traceparent)
         TIME_ZONE.set(self._cluster.node.first_replica.state.controls.time_zone)
-        request = Camunda7Request(self._cluster, head, found.names, parameters, scopes, content)
         route = found.route
+        cluster = self._cluster
+        if scopes is not None and LIMITED_SCOPE in scopes:
+            cluster = replace(cluster, commands=choose_commands(cluster.commands, route, scopes))
+        request = Camunda7Request(cluster, head, found.names, parameters, scopes, content)
         try:
             if "{id}" in route.path and may_be_former_id(found.names[0]):
                 pending: Awaitable[object] = _handle_former_id(route, request)

@@ -19,7 +19,7 @@ from flowplane_engine.node.rest.attachments import MAX_ATTACHMENT_BYTES
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.camunda7.variables import TypedValue
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import WORKER_SCOPES, Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 from flowplane_engine.protocol.routes.table import KEY_PATTERN
 from flowplane_engine.protocol.spreading import VARIABLE_PATH
@@ -141,7 +141,7 @@ def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
     data_path = f"{path}/{{name}}/data"
     if not of_task:
         # A fetched task names its files, but lacks their content.
-        readers += (Scope.WORK_JOBS,)
+        readers += WORKER_SCOPES
     add("GET", data_path, partial(_download, **place), scopes=readers, **_TRANSFER)
     add("POST", data_path, partial(_upload, **place), scopes=writers, max_body_bytes=_MAX_UPLOAD_BYTES, **_TRANSFER)
 

@@ -10,7 +10,7 @@ home, and says how it is throttled. A plain function runs at once, and a corouti
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Hashable
+from collections.abc import Awaitable, Callable, Collection, Hashable
 from dataclasses import dataclass
 from functools import reduce
 from inspect import iscoroutinefunction
@@ -21,6 +21,7 @@ from flowplane_engine.node.gateway.declaration import Command
 from flowplane_engine.node.gateway.own_protocol import Found
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.partition import Partition
 
 _Call = TypeVar("_Call")
@@ -34,12 +35,14 @@ class Carried:
 
     Attributes:
         kind: tells calls of unlike cost apart. Without it, the carrier does that in its own way.
+        admits_limited: as in `Command`. It gets the call.
     """
 
     handler: Callable[[Partition, Any, Any], _Result]
     carrier: Command[Any, Found] | Callable[[Any], Command[Any, Found]]
     waits: bool
     kind: Callable[[Any], Hashable] | None
+    admits_limited: Callable[[State, Any, Collection[str]], bool] | None
 
 
 # The commands of the modules that have been imported, by their classes.
@@ -51,11 +54,12 @@ def carried(
     *,
     by: Command[_Call, Found] | Callable[[_Carried], Command[_Call, Found]],
     kind: Callable[[_Call], Hashable] | None = None,
+    admits_limited: Callable[[State, _Call, Collection[str]], bool] | None = None,
 ) -> Callable[[Callable[[Partition, _Call, _Carried], _Result]], Carried]:
     """Declare a command beside its handler."""
 
     def declare(handler: Callable[[Partition, _Call, _Carried], _Result]) -> Carried:
-        declared = Carried(handler, by, iscoroutinefunction(handler), kind)
+        declared = Carried(handler, by, iscoroutinefunction(handler), kind, admits_limited)
         if CARRIED.setdefault(command_type, declared) is not declared:
             raise ValueError(f"The command {command_type.__name__} is declared twice.")
         return declared

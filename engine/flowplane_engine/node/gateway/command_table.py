@@ -6,6 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.gateway.declaration import DECLARED
+from flowplane_engine.node.gateway.limited_callers import make_checked
 from flowplane_engine.support.packages import import_modules
 
 if TYPE_CHECKING:
@@ -18,4 +19,5 @@ if TYPE_CHECKING:
 def load_commands() -> Mapping[str, Command[Any, Any]]:
     """Return the commands of all modules."""
     import_modules("flowplane_engine.node.gateway.calls")
-    return DECLARED
+    checked = filter(None, map(make_checked, DECLARED.values()))
+    return DECLARED | {command.name: command for command in checked}

@@ -19,9 +19,10 @@ from flowplane_engine.node.gateway.command_times import CommandTimes
 from flowplane_engine.node.gateway.declaration import Timing
 from flowplane_engine.node.gateway.execution import run_on
 from flowplane_engine.node.gateway.leaders import CALL_TOPIC, Leaders
+from flowplane_engine.node.gateway.limited_callers import LimitedCaller, limit_call
 from flowplane_engine.node.gateway.routed_jobs import RoutedJobs
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS, to_rpc_error
-from flowplane_engine.node.gateway.workers import serve_worker
+from flowplane_engine.node.gateway.workers import serve_limited_worker, serve_worker
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.replies import Reply, to_reply
 
@@ -65,6 +66,7 @@ class Commands:
     Attributes:
         note_worker: counts a worker with a name as waiting for some job types, while its block runs.
         wrappers: what the node's other parts add to single commands.
+        caller: set if all commands come from a credential that is limited to some job types.
     """
 
     send: Send
@@ -73,14 +75,24 @@ class Commands:
     times: CommandTimes = field(default_factory=CommandTimes)
     note_worker: Callable[[Iterable[str], str], AbstractContextManager[None]] = _note_no_worker
     wrappers: Mapping[Command[Any, Any], Wrapper] = field(default_factory=dict)
+    caller: LimitedCaller | None = None
 
     def wrap(self, wrappers: Mapping[Command[Any, Any], Wrapper]) -> Commands:
         """Return the same commands with further wrappers. A command can have only one."""
         assert not wrappers.keys() & self.wrappers.keys()
         return replace(self, wrappers={**self.wrappers, **wrappers})
 
+    def limit_to(self, caller: LimitedCaller | None) -> Commands:
+        """Return the same commands for a limited caller, or with None for the node itself."""
+        return replace(self, caller=caller)
+
     def run(self, command: Command[Request, Response], request: Request) -> Reply[Response]:
         """Begin a command, and return its reply, which raises `Refused`."""
+        if self.caller is not None:
+            try:
+                command, request = limit_call(command, request, self.caller)
+            except Refused as refusal:
+                return Reply(None, error=refusal)
         if command in self.wrappers:
             return to_reply(self.wrappers[command](partial(self._run, command), request))
         return self._run(command, request)
@@ -88,11 +100,26 @@ class Commands:
     def activate_jobs(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
         yield_to_view = None if self.throttle is None else self.throttle.yield_to_view
-        return serve_worker(self.jobs.activate, request, self.note_worker, yield_to_view)
+        return self._limit(serve_worker(self.jobs.activate, request, self.note_worker, yield_to_view), request.type)
 
     def stream_jobs(self, request: JobSubscription) -> AsyncGenerator[ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
-        return serve_worker(self.jobs.stream, request, self.note_worker, None)
+        return self._limit(serve_worker(self.jobs.stream, request, self.note_worker, None), request.type)
+
+    async def select_job_types(self, wanted: Collection[str]) -> list[str]:
+        """Return those of some job types for which the caller may wait. Raises `Refused`."""
+        if self.caller is None:
+            return list(wanted)
+        try:
+            listed = await self.jobs.find_job_types(self.caller, wanted)
+        except NODE_ERRORS as error:
+            raise to_rpc_error(error) from None
+        return [job_type for job_type in wanted if job_type in listed]
+
+    def _limit(self, responses: AsyncGenerator[Any], job_type: str) -> AsyncGenerator[Any]:
+        if self.caller is None:
+            return responses
+        return serve_limited_worker(responses, partial(self.select_job_types, (job_type,)), job_type)
 
     async def yield_to_view(self, job_types: Collection[str] = ()) -> None:
         """Wait briefly while the view is far behind, before work that is no command."""

@@ -17,8 +17,9 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypedDict, TypeVar, Unpack
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Hashable
+    from collections.abc import Awaitable, Callable, Collection, Hashable
 
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.gateway.routing import Home
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.partitions.partition import Partition
@@ -55,6 +56,8 @@ class Command(Generic[Request, Response]):
         name: the method of gRPC, if there is one. Nodes of neighbouring releases exchange it, so it never changes.
         waits: returns whether the handler gives a coroutine for a request. None if it never does.
         scope: what a token needs to call it by gRPC. Without a scope, only a token without scopes may.
+        admits_limited: returns whether a caller who is limited to these job types may send a request, which has a
+            `key`. Without it, no such caller may. `limited_callers` has the usual functions.
         kind: tells requests of unlike cost apart, which take turns when the node is busy. One kind keeps its order.
         takes_turn: false for a waiting handler that does no work itself.
         starts: returns whether a request starts instances, which `StartThrottle` slows down while the view lags.
@@ -71,6 +74,7 @@ class Command(Generic[Request, Response]):
     home: Home
     waits: Callable[[Request], bool] | None = None
     scope: Scope | None = None
+    admits_limited: Callable[[State, Request, Collection[str]], bool] | None = None
     kind: Callable[[Partition, Request], Hashable] | None = None
     takes_turn: bool = True
     timing: Timing = Timing.NONE
@@ -82,6 +86,7 @@ class Command(Generic[Request, Response]):
 
 class _Options(TypedDict, total=False):
     scope: Scope
+    admits_limited: Callable[[State, Any, Collection[str]], bool]
     kind: Callable[[Partition, Any], Hashable]
     takes_turn: bool
     timing: Timing

@@ -16,6 +16,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.calls.activation import poll_jobs
 from flowplane_engine.node.gateway.calls.jobs import update_job_timeout
+from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.grpc_messages.activations import (
     ActivatedJob,
     ActivatedJobs,
@@ -33,9 +34,10 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Iterable, Iterator
+    from collections.abc import AsyncGenerator, Collection, Iterable, Iterator
 
     from flowplane_engine.node.gateway.leaders import Leaders
+    from flowplane_engine.node.gateway.limited_callers import LimitedCaller
     from flowplane_engine.node.partitions.node import Node
 
 
@@ -50,6 +52,15 @@ class RoutedJobs:
         self._node = node
         self._leaders = leaders
         self._background = BackgroundTasks()
+
+    async def find_job_types(self, caller: LimitedCaller, wanted: Collection[str]) -> tuple[str, ...]:
+        """Return the job types of a limited caller. Raises `Refused`."""
+        with suppress(Refused):
+            job_types = caller.find_job_types(self._node.first_replica.state)
+            if all(job_type in job_types for job_type in wanted):
+                return job_types
+        # A worker may stop for good after a refusal, so that must not come from a replica that lags.
+        return caller.find_job_types((await catch_up(self._node)).engine.state)
 
     async def activate(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""

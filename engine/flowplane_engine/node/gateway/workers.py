@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from flowplane_engine.node.gateway.limited_callers import refuse_job_types
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS, to_rpc_error
 
 if TYPE_CHECKING:
@@ -31,3 +32,19 @@ async def serve_worker(
                     yield response
     except NODE_ERRORS as error:
         raise to_rpc_error(error) from None
+
+
+async def serve_limited_worker(
+    responses: AsyncGenerator[_Jobs], find_job_types: Callable[[], Awaitable[Collection[str]]], job_type: str
+) -> AsyncGenerator[_Jobs]:
+    """Yield responses only while the worker's list has the job type. Closing them releases what was not sent."""
+    async with aclosing(responses):
+        await _require_listed(find_job_types, job_type)
+        async for response in responses:
+            await _require_listed(find_job_types, job_type)
+            yield response
+
+
+async def _require_listed(find_job_types: Callable[[], Awaitable[Collection[str]]], job_type: str) -> None:
+    if job_type not in await find_job_types():
+        raise refuse_job_types([job_type])

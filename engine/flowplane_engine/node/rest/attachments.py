@@ -39,7 +39,7 @@ from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import WORKER_SCOPES, Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Spread
 from flowplane_engine.support.times import DAY, HOUR, to_datetime
 
@@ -67,7 +67,9 @@ _INERT: Final = (
     ("cache-control", "no-store"),
     ("referrer-policy", "no-referrer"),
 )
-_WRITERS: Final = (Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.WORK_USER_TASKS)
+_WRITERS: Final = (*WORKER_SCOPES, Scope.WRITE_INSTANCES, Scope.WORK_USER_TASKS)
+# A credential that is limited to some job types could otherwise replace a document that another team's job will read.
+_DELETERS: Final = (Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.WORK_USER_TASKS)
 
 route = make_router(FIRST_ATTACHMENTS, spread=Spread.OWN_CELL)
 
@@ -196,7 +198,7 @@ def _check_hash(request: RestRequest, found: own.AttachmentFound) -> own.Attachm
 @route(
     "GET",
     "/documents/{name}",
-    scopes=(Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.READ_INSTANCES, Scope.WORK_USER_TASKS),
+    scopes=(*WORKER_SCOPES, Scope.WRITE_INSTANCES, Scope.READ_INSTANCES, Scope.WORK_USER_TASKS),
     parameters=("storeId", "contentHash"),
     is_transfer=True,
 )
@@ -234,7 +236,7 @@ def _refuse_deployed(attachment_id: str) -> None:
         raise invalid_argument("Such a document is a deployment's file, and comes and goes only with its deployment.")
 
 
-@route("DELETE", "/documents/{name}", scopes=_WRITERS, parameters=("storeId",))
+@route("DELETE", "/documents/{name}", scopes=_DELETERS, parameters=("storeId",))
 def _delete(request: RestRequest) -> Reply[None]:
     _refuse_deployed(request.names[0])
     removal = own.AttachmentRemoval([request.names[0]])

@@ -27,7 +27,7 @@ from flowplane_engine.node.gateway.grpc_messages.jobs import (
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import WORKER_SCOPES
 from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 from flowplane_engine.support.replies import Reply
 from flowplane_engine.support.reply_chains import follow
@@ -42,7 +42,7 @@ _CONSTANT_MEMBERS: Final = {
     "physicalTenantId": "default",
 }
 
-route = make_router(FIRST_REST, scopes=(Scope.WORK_JOBS,), spread=Spread.OWN_CELL)
+route = make_router(FIRST_REST, scopes=WORKER_SCOPES, spread=Spread.OWN_CELL)
 
 
 class _PollBody(Body):

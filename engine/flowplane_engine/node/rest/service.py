@@ -11,6 +11,7 @@ from urllib.parse import parse_qsl
 
 import msgspec
 
+from flowplane_engine.node.gateway.limited_callers import find_limited_caller
 from flowplane_engine.node.rest import (
     attachments,
 )
@@ -21,10 +22,11 @@ from flowplane_engine.node.server.http import FileResponder, HttpResponse, descr
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.earlier_releases import COMMON_PARAMETERS
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.routes.declaration import Route
+from flowplane_engine.protocol.routes.declaration import Declaration, Route
 from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, REST_PREFIX, Dialect
 from flowplane_engine.protocol.routes.table import KEY_PATTERN, Match
 from flowplane_engine.support.replies import Reply, to_reply
+from flowplane_shared.job_types import LIMITED_SCOPE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -117,6 +119,9 @@ class RestService:
         TRACEPARENT.set(head.traceparent)
         IDEMPOTENCY_KEY.set(head.idempotency_key)
         route = found.route
+        commands = self._commands
+        if scopes is not None and LIMITED_SCOPE in scopes:
+            commands = choose_commands(commands, route, scopes)
         try:
             request = RestRequest(
                 route.name,
@@ -125,7 +130,7 @@ class RestService:
                 parameters,
                 head,
                 content,
-                self._commands,
+                commands,
                 self._topology,
                 self._view,
                 self._is_test,
@@ -152,6 +157,13 @@ def describe_outcome(route_name: str, target: str, read: Callable[[], object]) -
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
     except Exception as error:  # noqa: BLE001 - the client always gets a response
         return describe_refusal(describe_error(error, route_name), target)
+
+
+def choose_commands(commands: Commands, route: Declaration, scopes: frozenset[str]) -> Commands:
+    """Return a limited caller's commands. A route that has admitted it by another scope touches no job."""
+    if route.scopes is None or LIMITED_SCOPE in route.scopes:
+        return commands.limit_to(find_limited_caller(scopes))
+    return commands
 
 
 def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:

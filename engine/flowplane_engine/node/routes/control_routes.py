@@ -29,6 +29,7 @@ from flowplane_engine.node.routes import (
     cluster_variable_routes,
     import_routes,
     job_limit_routes,
+    job_type_routes,
     model_routes,
     time_zone_routes,
     upload_routes,
@@ -90,7 +91,7 @@ def list_routes() -> list[Route[GatewayRequest]]:
 
 
 class ControlRoutes:
-    """Serves the routes of `list_routes`."""
+    """Serves the routes of `list_routes`, and those of the credentials' job types."""
 
     def __init__(
         self,
@@ -101,7 +102,7 @@ class ControlRoutes:
         view: AskView | None,
         load: LoadReports,
     ) -> None:
-        self._table = RouteTable(Dialect.VIEW, list_routes())
+        self._table = RouteTable(Dialect.VIEW, [*list_routes(), *job_type_routes.route.routes])
         self._node = node
         self._parts = commands, node, resources, runs_connector, CancellationReporter(view), load, view
         node.cells.serve(_ROUTE_TOPIC, self._serve_cell)

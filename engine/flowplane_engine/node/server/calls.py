@@ -6,6 +6,7 @@ import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from contextvars import copy_context
+from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
@@ -279,7 +280,10 @@ class Calls:
         if call.method is None:
             raise Refused(f"The server has no method {call.head.path[:200]}.", RpcStatus.UNIMPLEMENTED)
         if call.method.authorize is not None:
-            call.method.authorize(call.head.authorization)
+            own_handler = call.method.authorize(call.head.authorization)
+            if own_handler is not None:
+                handler = partial(own_handler, call.head.user_agent)
+                call.method = replace(call.method, handler=handler, handle_with_header=None)
         if timeout_seconds is not None:
             call.deadline = self._loop.call_later(timeout_seconds, self._expire, call)
 

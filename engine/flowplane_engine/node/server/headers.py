@@ -60,6 +60,7 @@ class RequestHead:
     encoding: str = "identity"
     traceparent: str = ""
     idempotency_key: str = ""
+    user_agent: str = ""
     content_length: int | None = None
     # Set for a request that is not a gRPC call.
     http: HttpHead | None = None
@@ -163,6 +164,7 @@ def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHe
         encoding=found.get(b"grpc-encoding", b"identity").decode("latin-1"),
         traceparent=found.get(b"traceparent", b"").decode("latin-1"),
         idempotency_key=found.get(b"idempotency-key", b"").decode("latin-1"),
+        user_agent=found.get(b"user-agent", b"").decode("latin-1"),
         content_length=None if content_length is None else int(content_length),
         http=None if is_call else HttpHead.read(method, path, found),
         refusal=refusal,

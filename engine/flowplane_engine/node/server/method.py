@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeAlias
 
 from google.protobuf.message import Message
+
+OwnHandler: TypeAlias = Callable[[str, Any], Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,7 +20,9 @@ class Method:
     it has returned is cancelled. A handler that returns a `Reply` may need no task.
 
     `authorize` gets the value of the call's authorization header ("" without one) before the request is read, and
-    raises `Refused` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
+    raises `Refused` to refuse the call. It may return another handler for this call, which gets the client's user
+    agent and the request.
+    `take_metadata` gets a single response, and returns headers for it in ASCII.
     `authorize_request` is like `authorize`, but runs later and gets the request too.
     `handle_with_header` replaces the handler of a single response, and gets that header too.
     """
@@ -28,7 +32,7 @@ class Method:
     # The request is an instance of `request_type`, which a type checker cannot follow through a mapping of methods.
     handler: Callable[[Any], Awaitable[Message]] | Callable[[Any], AsyncIterator[Message]]
     is_streaming: bool = False
-    authorize: Callable[[str], None] | None = None
+    authorize: Callable[[str], OwnHandler | None] | None = None
     take_metadata: Callable[[Any], list[tuple[str, str]]] | None = None
     authorize_request: Callable[[str, Any], None] | None = None
     handle_with_header: Callable[[str, Message], Awaitable[Message]] | None = None

@@ -97,7 +97,11 @@ def test_each_route_needs_a_token_and_its_scope(ours, issuer):
         assert send(headers={"authorization": ""}).status_code == 401
         assert send(headers=with_scopes(issuer, route.scopes[0])).status_code not in (401, 403)
         if Scope.CREDENTIAL not in route.scopes:
-            assert_refused(send(headers=with_scopes(issuer, *set(Scope) - set(route.scopes))), 403, route.scopes[0])
+            assert_refused(
+                send(headers=with_scopes(issuer, *set(Scope) - {Scope.WORK_LISTED_JOBS, *route.scopes})),
+                403,
+                route.scopes[0],
+            )
     message = {"messageName": "m", "resultEnabled": True, "variablesInResultEnabled": True}
     response = ours.send("POST", "message", json=message, headers=with_scopes(issuer, Scope.PUBLISH))
     assert_refused(response, 403, "instances:read")

@@ -204,6 +204,7 @@ def test_tokens_of_earlier_audiences_open_what_they_did(issuer):
         verifier.read_scopes(f"Bearer {issuer.token(aud=it, scope='x', sub='a')}") for it in (AUDIENCE, "b", "a/view")
     ]
 
-    assert scopes == [{*granted, f"{ACTOR_PREFIX}a"} for granted in (Scope, Scope, ["x"])]
+    everything = set(Scope) - {Scope.WORK_LISTED_JOBS}
+    assert scopes == [{*granted, f"{ACTOR_PREFIX}a"} for granted in (everything, everything, ["x"])]
     with pytest.raises(Refused, match="another engine"):
         verifier.authorize(f"Bearer {issuer.token(aud='c')}")

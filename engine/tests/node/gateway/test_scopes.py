@@ -30,6 +30,8 @@ AUDITED = AuditedRoutes(list_client_routes())
 ROUTE_SCOPES = {route.name: route.scopes for route in load_table().routes if not route.is_public}
 ALL_VIEW_ROUTES = [*VIEW_TABLE.routes, *control_routes.list_routes()]
 WORKER = {"jobs:work", "instances:read", "instances:write", "messages:publish", "user_tasks:work", "models:deploy"}
+# A token with the scope for listed job types loses most others.
+ALL = set(Scope) - {Scope.WORK_LISTED_JOBS}
 CLIENT = "fpc_" + "a" * 20
 
 METHODS_BY_SCOPE = {
@@ -72,7 +74,7 @@ def test_every_grpc_call_needs_its_scope(guarded, issuer):
     for method in GATEWAY_SERVICE.methods:
         needed = [scope for scope, names in METHODS_BY_SCOPE.items() if method.name in names.split()]
         assert not is_denied(method, needed), method.name
-        assert is_denied(method, set(Scope) - set(needed)) == (method.name != "Topology"), method.name
+        assert is_denied(method, ALL - set(needed)) == (method.name != "Topology"), method.name
     deletion = GATEWAY_SERVICE.methods_by_name["DeleteResource"]
     with_history = gateway.DeleteResourceRequest(deleteHistory=True).SerializeToString()
     assert is_denied(deletion, ["models:delete"], with_history)
@@ -90,10 +92,10 @@ def test_every_rest_route_needs_its_scope(guarded, issuer):
             return response.status_code == 403
 
         for route in ROUTE_SCOPES.keys() - {"GET /topology"}:
-            assert is_denied(route, set(Scope) - set(ROUTE_SCOPES[route])), route
+            assert is_denied(route, ALL - set(ROUTE_SCOPES[route])), route
             is_bulk = re.search(r"deletion$|POST /process-instances/(?!search)[a-z-]+$|POST /batch-operations/{", route)
             assert is_denied(route, WORKER) == bool(is_bulk), route
-            assert not is_denied(route, Scope), route
+            assert not is_denied(route, ALL), route
         assert is_denied("POST /resources/1/deletion", ["models:delete"], {"deleteHistory": True})
         assert is_denied("POST /process-instances/cancellation", ["workflows:write"])
 

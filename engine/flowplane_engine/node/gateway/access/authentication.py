@@ -12,9 +12,11 @@ from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, Miss
 
 from flowplane_engine.node.gateway.access.audiences import Audiences
 from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
+from flowplane_engine.node.gateway.limited_callers import REVISION_PREFIX
 from flowplane_engine.node.server.admission import FLOWPLANE, NOBODY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
+from flowplane_shared.job_types import COMPATIBLE_SCOPES, LIMITED_SCOPE, LIMITED_SUFFIX
 from flowplane_shared.sleep import PASSIVE_SCOPE
 
 if TYPE_CHECKING:
@@ -32,7 +34,8 @@ CLOCK_TOLERANCE_SECONDS = 600
 VIEW_SUFFIX = "/view"
 # A token with this suffix opens what its scopes say. Releases that would ignore them refuse it.
 SCOPED_SUFFIX = "/scoped"
-_SUFFIXES = ("", VIEW_SUFFIX, SCOPED_SUFFIX)
+_CREDENTIAL_SUFFIXES = (SCOPED_SUFFIX, LIMITED_SUFFIX)
+_SUFFIXES = ("", VIEW_SUFFIX, *_CREDENTIAL_SUFFIXES)
 
 # The holder of a token without a subject.
 _UNNAMED = "unnamed"
@@ -218,8 +221,12 @@ class TokenVerifier:
         scopes = set(str(claims.get("scope", "")).split()) - {Scope.CREDENTIAL}
         opens_all = any(audience in audiences for audience in self._accepted)
         if opens_all:
-            scopes = set(map(str, Scope))
-        elif any(audience + SCOPED_SUFFIX in audiences for audience in self._accepted):
+            scopes = set(map(str, Scope)) - {LIMITED_SCOPE}
+        elif any(name + suffix in audiences for name, suffix in product(self._accepted, _CREDENTIAL_SUFFIXES)):
+            if LIMITED_SCOPE in scopes:
+                scopes &= COMPATIBLE_SCOPES
+                revisions = self._revocations.min_list_revisions if self._revocations else {}
+                scopes.add(f"{REVISION_PREFIX}{revisions.get(str(claims.get('sub')), 0)}")
             scopes.add(Scope.CREDENTIAL.value)
             scopes.discard(PASSIVE_SCOPE)
             # A credential has no tasks of its own, so one scope stands for both.

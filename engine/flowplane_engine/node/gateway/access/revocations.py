@@ -4,6 +4,7 @@ A revocation's number is its time in milliseconds, and grows within a cluster. A
 its credential's or secret's last revocation, so a later token passes however close the two are in time.
 
 The subject `version-N` revokes all tokens below that version. Releases 1.7 and 1.8 keep and share it without effect.
+Another kind of subject revokes the earlier lists of a credential's job types (`flowplane_shared.job_types`).
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import msgspec
 
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import write_durably
+from flowplane_shared.job_types import read_revocation
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,6 +43,7 @@ class Revocations:
     Attributes:
         revision: counts the updates in this process.
         below_version: all tokens of an earlier version are revoked; 0 if access was never revoked.
+        min_list_revisions: the lowest valid revision of a list of job types, by its credential's client id.
         fingerprint: equal on nodes that have the same revocations.
     """
 
@@ -56,6 +59,7 @@ class Revocations:
             # The control plane sees `through`, and sends the revocations again.
             logger.error("revocations_unreadable")
         self.below_version = self._find_version()
+        self.min_list_revisions = self._find_list_revisions()
         self.fingerprint = self._compute_fingerprint()
 
     @property
@@ -101,6 +105,7 @@ class Revocations:
         for subject in sorted(droppable, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:
             # A number from a clock that was ahead must not refuse the tokens of the future.
             stored.dropped = max(stored.dropped, min(stored.numbers.pop(subject), read_wall_ms()))
+        self.min_list_revisions = self._find_list_revisions()
         self.fingerprint = self._compute_fingerprint()
         written = stored
         if after <= stored.through:
@@ -111,6 +116,10 @@ class Revocations:
     def _find_version(self) -> int:
         matches = map(_VERSION.fullmatch, self._stored.numbers)
         return max((int(match[1]) for match in matches if match), default=0)
+
+    def _find_list_revisions(self) -> dict[str, int]:
+        # The highest revision of a credential comes last, and so stays.
+        return dict(sorted(filter(None, map(read_revocation, self._stored.numbers))))
 
     def _compute_fingerprint(self) -> bytes:
         content = self._stored.dropped, sorted(self._stored.numbers.items())

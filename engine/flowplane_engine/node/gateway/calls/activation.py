@@ -22,8 +22,9 @@ from flowplane_engine.node.gateway.routing import (
 from flowplane_engine.protocol.requests import Scope
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Iterator, Sequence
+    from collections.abc import AsyncGenerator, Collection, Iterator, Sequence
 
+    from flowplane_engine.node.gateway.limited_callers import LimitedCaller
     from flowplane_engine.node.partitions.partition import Partition
 
 
@@ -52,6 +53,11 @@ class PartitionJobs:
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
+
+    async def find_job_types(self, caller: LimitedCaller, _wanted: Collection[str]) -> tuple[str, ...]:
+        """Return the job types of a limited caller. Raises `Refused`."""
+        self._partition.check_leading()
+        return caller.find_job_types(self._partition.engine.state)
 
     async def activate(self, request: JobPoll) -> AsyncGenerator[ActivatedJobs]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.node.gateway.declaration import command, waiting_command
+from flowplane_engine.node.gateway.limited_callers import names_no_job
 from flowplane_engine.node.gateway.own_protocol import (
     AttachmentFound,
     AttachmentLink,
@@ -77,12 +78,12 @@ class UploadPace:
 _PACES: Final = PerPartition(lambda partition: UploadPace(partition.memory_limits.memory_bytes))
 
 
-@command("BeginAttachment", NewAttachment, AttachmentFound, home=FirstPartition())
+@command("BeginAttachment", NewAttachment, AttachmentFound, home=FirstPartition(), admits_limited=names_no_job)
 def begin_attachment(partition: Partition, request: NewAttachment) -> AttachmentFound:
     return AttachmentFound(partition.begin(partition.engine.begin_attachment, request.attachment))
 
 
-@waiting_command("ContinueAttachment", PieceTransfer, Done, home=FirstPartition())
+@waiting_command("ContinueAttachment", PieceTransfer, Done, home=FirstPartition(), admits_limited=names_no_job)
 async def continue_attachment(partition: Partition, request: PieceTransfer) -> Done:
     await asyncio.sleep(_PACES[partition].reserve(len(request.content), time.monotonic()))
     partition.check_leading()
@@ -90,7 +91,7 @@ async def continue_attachment(partition: Partition, request: PieceTransfer) -> D
     return Done()
 
 
-@command("FindAttachment", AttachmentLookup, AttachmentFound, home=FirstPartition())
+@command("FindAttachment", AttachmentLookup, AttachmentFound, home=FirstPartition(), admits_limited=names_no_job)
 def find_attachment(partition: Partition, request: AttachmentLookup) -> AttachmentFound:
     state = partition.engine.state
     found = state.attachments.find(request.id)
@@ -113,7 +114,7 @@ def follow_attachment_link(partition: Partition, link: AttachmentLink) -> Attach
     return AttachmentFound(found)
 
 
-@command("ReadAttachment", PieceTransfer, Found, home=FirstPartition())
+@command("ReadAttachment", PieceTransfer, Found, home=FirstPartition(), admits_limited=names_no_job)
 def read_attachment(partition: Partition, request: PieceTransfer) -> Reply[Found]:
     """Respond without waiting for the disk: the caller has found the attachment there, and its pieces never change."""
     state = partition.engine.state
@@ -129,7 +130,7 @@ def _get(state: State, key: int) -> Attachment | None:
     return found if found and found.id else None
 
 
-@command("DeleteAttachments", AttachmentRemoval, Removed, home=FirstPartition())
+@command("DeleteAttachments", AttachmentRemoval, Removed, home=FirstPartition(), admits_limited=names_no_job)
 def delete_attachments(partition: Partition, request: AttachmentRemoval) -> Removed | Reply[Removed]:
     names = list(request.names)
     if not names:

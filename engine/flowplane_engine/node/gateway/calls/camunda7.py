@@ -14,8 +14,9 @@ from flowplane_engine.node.gateway.own_protocol import Found, OwnMessage
 from flowplane_engine.node.gateway.routing import AnyPartition, ByKey
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Collection, Hashable
 
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.partition import Partition
 
 
@@ -57,6 +58,10 @@ def _waits(call: Camunda7Call) -> bool:
     return bool(_load_dispatch().waits(call))
 
 
+def _admits_limited(state: State, call: Camunda7Call, job_types: Collection[str]) -> bool:
+    return bool(_load_dispatch().admits_limited(state, call, job_types))
+
+
 def _run(partition: Partition, call: Camunda7Call) -> Any:
     return _load_dispatch().run_call(partition, call)
 
@@ -69,7 +74,7 @@ _declare = partial(
     kind=_classify,
     timing=Timing.DURATION,
 )
-run_camunda7: Command[Camunda7Call, Found] = _declare("RunCamunda7", home=ByKey())(_run)
+run_camunda7: Command[Camunda7Call, Found] = _declare("RunCamunda7", home=ByKey(), admits_limited=_admits_limited)(_run)
 start_camunda7: Command[Camunda7Call, Found] = _declare("StartCamunda7", home=AnyPartition(), starts=always)(_run)
 # Only the client's node waits for the view, so the partition's leader gets this under the first name.
 evaluate_camunda7 = replace(run_camunda7, yields_to_view=True)

@@ -22,6 +22,7 @@ from flowplane_engine.node.gateway.grpc_messages.jobs import (
     JobTimeoutUpdate,
 )
 from flowplane_engine.node.gateway.job_fields import read_result
+from flowplane_engine.node.gateway.limited_callers import names_listed_job
 from flowplane_engine.node.gateway.own_protocol import Done, ManualFailure
 from flowplane_engine.node.gateway.routing import (
     ByKey,
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
     NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
+    admits_limited=names_listed_job,
     kind=classify_job,
     timing=Timing.DURATION,
 )
@@ -77,6 +79,7 @@ async def _complete_after_listeners(partition: Partition, engine: Engine, change
     NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
+    admits_limited=names_listed_job,
     timing=Timing.DURATION,
 )
 def fail_job(partition: Partition, request: JobFailure) -> NoValues:
@@ -118,6 +121,7 @@ def fail_any_job(partition: Partition, request: ManualFailure) -> Done:
     NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
+    admits_limited=names_listed_job,
     timing=Timing.DURATION,
 )
 def throw_error(partition: Partition, request: JobError) -> NoValues:
@@ -140,6 +144,7 @@ def throw_error(partition: Partition, request: JobError) -> NoValues:
     NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
+    admits_limited=names_listed_job,
 )
 def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoValues:
     """Set a job's remaining retries."""
@@ -159,6 +164,7 @@ def update_job_retries(partition: Partition, request: JobRetriesUpdate) -> NoVal
     NoValues,
     home=ByKey(),
     scope=Scope.WORK_JOBS,
+    admits_limited=names_listed_job,
 )
 def update_job_timeout(partition: Partition, request: JobTimeoutUpdate) -> NoValues:
     """Set how long a worker has its job from now on."""

@@ -13,8 +13,9 @@ from flowplane_engine.node.gateway.work_kinds import classify_job
 from flowplane_engine.support.packages import import_modules
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Hashable
+    from collections.abc import Awaitable, Collection, Hashable
 
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.gateway.calls.camunda7 import Camunda7Call
     from flowplane_engine.node.gateway.commands import Commands
     from flowplane_engine.node.partitions.partition import Partition
@@ -39,6 +40,12 @@ def classify(partition: Partition, call: Camunda7Call) -> Hashable:
 def waits(call: Camunda7Call) -> bool:
     """Return whether the call's handler waits between its steps."""
     return CARRIED[type(call.command)].waits
+
+
+def admits_limited(state: State, call: Camunda7Call, job_types: Collection[str]) -> bool:
+    """Return whether a caller who is limited to these job types may send the call."""
+    admits = CARRIED[type(call.command)].admits_limited
+    return admits is not None and admits(state, call, job_types)
 
 
 def run_call(partition: Partition, call: Camunda7Call) -> Found | Awaitable[Found]:

@@ -24,12 +24,15 @@ from flowplane_engine.node.gateway.camunda7.commands import (
 )
 from flowplane_engine.node.gateway.camunda7.instances import read_business_key
 from flowplane_engine.node.gateway.carried import carried
+from flowplane_engine.node.gateway.limited_callers import names_listed_job
 from flowplane_engine.node.gateway.own_protocol import Found, FoundValue
 from flowplane_engine.node.partitions.waiters import JobRequest
 from flowplane_engine.protocol.camunda7.names import write_moment
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import Job
@@ -46,13 +49,21 @@ def make_request(fetch: Fetch, wait_ms: int = 0) -> JobRequest[LockedTask]:
     return request
 
 
-@carried(Fetch, by=run_camunda7)
+def _names_listed_topic(_state: State, call: Camunda7Call, job_types: Collection[str]) -> bool:
+    return call.command.topic in job_types
+
+
+def _names_listed_topics(_state: State, call: Camunda7Call, job_types: Collection[str]) -> bool:
+    return all(topic in job_types for topic in call.command.topics)
+
+
+@carried(Fetch, by=run_camunda7, admits_limited=_names_listed_topic)
 async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> Found:
     """Lock the tasks that are ready now."""
     return FoundValue.of(await partition.jobs.poll(make_request(command)))
 
 
-@carried(ReadQueues, by=run_camunda7)
+@carried(ReadQueues, by=run_camunda7, admits_limited=_names_listed_topics)
 def read_queues(partition: Partition, _call: Camunda7Call, command: ReadQueues) -> Found:
     """Describe the ready tasks to a node of another cell, which has no replica of this partition."""
     state = partition.engine.state
@@ -74,7 +85,7 @@ def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHea
     return heads
 
 
-@carried(Lock, by=run_camunda7)
+@carried(Lock, by=run_camunda7, admits_limited=names_listed_job)
 async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> Found:
     """Lock a task, or renew the lock that its worker has."""
     async with partition.reading() as state:
@@ -90,14 +101,14 @@ async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> 
     return NO_CONTENT
 
 
-@carried(Report, by=run_camunda7)
+@carried(Report, by=run_camunda7, admits_limited=names_listed_job)
 def report(partition: Partition, call: Camunda7Call, command: Report) -> Found:
     """Complete, fail or otherwise change a task."""
     partition.begin(partition.engine.work_on_external_task, call.key, command.work, is_finishing=True)
     return NO_CONTENT
 
 
-@carried(ReadErrorDetails, by=run_camunda7)
+@carried(ReadErrorDetails, by=run_camunda7, admits_limited=names_listed_job)
 def read_error_details(partition: Partition, call: Camunda7Call, _command: ReadErrorDetails) -> Found:
     """Return the details as plain text."""
     state = partition.engine.state

@@ -34,7 +34,7 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.replies import Reply
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Collection, Hashable
 
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.flow.job_results import PendingChange
@@ -154,11 +154,16 @@ def _require_execution(execution: bytes | None) -> Found:
     return Found(execution)
 
 
-@carried(ReadVariables, by=run_camunda7)
+def _has_listed_task(state: State, call: Camunda7Call, job_types: Collection[str]) -> bool:
+    scope = _find_scope(state, call.key, of_task=call.command.of_task)
+    return any(task.type in job_types for task in _list_locked_tasks(scope))
+
+
+@carried(ReadVariables, by=run_camunda7, admits_limited=_has_listed_task)
 def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> Found:
     """Return variables by their names."""
     scope = _find_scope(partition.engine.state, call.key, of_task=command.of_task)
-    if command.needs_lock and not _has_locked_task(scope):
+    if command.needs_lock and not _list_locked_tasks(scope):
         reason = f"No task in {call.key} is locked, so reading its files needs the scope instances:read."
         raise Refused(reason, RpcStatus.PERMISSION_DENIED)
     types = visible_types(scope)
@@ -253,9 +258,9 @@ def _describe_evaluation(evaluated: tuple[Decision, Evaluation, int]) -> Found:
     return Found(msgspec.json.encode(rows))
 
 
-def _has_locked_task(scope: ElementInstance) -> bool:
+def _list_locked_tasks(scope: ElementInstance) -> list[Job]:
     own = (element for element in scope.walk() if element.process_instance is scope.process_instance)
-    return any(isinstance(wait, Job) and wait.is_active for element in own for wait in element.waits)
+    return [wait for element in own for wait in element.waits if isinstance(wait, Job) and wait.is_active]
 
 
 def _is_scope(instance: ElementInstance) -> bool:
