@@ -9,6 +9,10 @@ from embedded.http_client import wait_for
 from tests.camunda7_models import BEAN, EXTERNAL, SUMMARY, check_report, write_process, write_project
 from tests.imports import list_steps
 
+# Only a modification reaches this task.
+BESIDE = """<boundaryEvent id="failed" attachedToRef="work"><errorEventDefinition/></boundaryEvent>
+    <sequenceFlow id="to-review" sourceRef="failed" targetRef="review"/><userTask id="review"/>"""
+
 
 def report_on_marked_models(customer, cluster_id, text):
     view = f"/clusters/{cluster_id}/view"
@@ -43,6 +47,26 @@ def use_routes_of_applications(post, key, text):
         post(f"history/{kind}?processInstanceId={key}", 200, method="GET")
 
 
+def use_routes_of_task_lists(post, key, text):
+    """Give a marked instance a user task, mark all that a task list can change, and complete the task."""
+    instructions = [{"type": "startBeforeActivity", "activityId": "review"}]
+    post(f"process-instance/{key}/modification", 204, json={"instructions": instructions})
+    (task,) = post("task", 200, json={"processInstanceId": key}).json()
+    path = f"task/{task['id']}"
+    post(path, 204, method="PUT", json=dict.fromkeys(("name", "description", "assignee"), text))
+    post(path, 400, method="PUT", json={"owner": text})
+    for action in ("identity-links", "identity-links/delete"):
+        post(f"{path}/{action}", 204, json={"groupId": text, "type": "candidate"})
+    inbox = {"orQueries": [{"assignee": text, "candidateGroups": [text]}], "withTaskVariablesInReturn": True}
+    assert text in post("task", 200, json=inbox).json()[0]["variables"]
+    comment = post(f"{path}/comment/create", 200, json={"message": text}).json()
+    post(f"{path}/comment", 204, method="PUT", json=comment | {"message": f"{text}~"})
+    for comments in (f"{path}/comment/{comment['id']}", f"{path}/comment"):
+        post(comments, 200, method="GET")
+        post(comments, 204, method="DELETE")
+    post(f"{path}/complete", 204, json={})
+
+
 def run_marked_model(customer, cluster_id, variables, text):
     """Work with HTTP Basic. The instance ends and has no incident, because the canary test counts both."""
     view = f"/clusters/{cluster_id}/view"
@@ -64,7 +88,7 @@ def run_marked_model(customer, cluster_id, variables, text):
 
     # The node passes a password on to Flowplane, which must not store a wrong one either.
     post("external-task", 401, password=text, json={})
-    for step, status in ((BEAN, 400), (EXTERNAL, 200)):
+    for step, status in ((BEAN, 400), (EXTERNAL + BESIDE, 200)):
         files = {text: (f"{text}.bpmn", write_process(text, step.format(text)))}
         assert text in post("deployment/create", status, files=files, data={"deployment-name": text}).text
     post("deployment/create", 200, files={text: (f"{text}.html", text)}, data={"deployment-source": text})
@@ -74,6 +98,7 @@ def run_marked_model(customer, cluster_id, variables, text):
     typed = {text: {"type": "Object", "value": json.dumps([text]), "valueInfo": {"objectTypeName": text}}}
     key = post(f"process-definition/key/{text}/start", 200, json={"businessKey": text, "variables": typed}).json()["id"]
     use_routes_of_applications(post, key, text)
+    use_routes_of_task_lists(post, key, text)
     failure = {"workerId": text, "errorMessage": text, "errorDetails": text, "retries": 1, "retryTimeout": 0}
     post(f"{fetch()}/failure", 204, json=failure)
     typed |= {f"{text}~": {"type": "File", "value": b64encode(text.encode()).decode(), "valueInfo": {"filename": text}}}

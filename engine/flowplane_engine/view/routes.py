@@ -60,6 +60,7 @@ from flowplane_engine.view.sender_keys import routes as sender_keys
 from flowplane_engine.view.shared_settings import routes as shared_settings
 from flowplane_engine.view.sources import routes as sources
 from flowplane_engine.view.tasks import bulk_changes as task_bulk_changes
+from flowplane_engine.view.tasks import camunda7_comments
 from flowplane_engine.view.tasks import changes as task_changes
 from flowplane_engine.view.tasks import comments as task_comments
 from flowplane_engine.view.tasks import counters as task_counters
@@ -143,6 +144,8 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     user_task_searches.route,
     decision_searches.route,
     *camunda7.ROUTERS,
+    camunda7_comments.route,
+    camunda7_comments.change_route,
 ]
 ROUTES: Final = [route for router in _ROUTERS for route in router.routes]
 VIEW_TABLE: Final = RouteTable(Dialect.VIEW, ROUTES)

@@ -60,14 +60,18 @@ def prepare_worker(client, folder, certificate):
     return [sys.executable, FILES / "worker.py", client]
 
 
-def work_off(api, environment, folder, client, topic):
+def work_off(api, environment, folder, client, topic, *, has_login=True):
     command = prepare_worker(client, folder, environment["REQUESTS_CA_BUNDLE"])
+    if has_login:
+        command += [api.url, CLIENT_ID, CLIENT_SECRET]
+    else:
+        command += [api.url.replace("://", f"://{CLIENT_ID}:{CLIENT_SECRET}@"), "", ""]
 
     def is_done():
         assert worker.poll() is None
         return not api.get("external-task", topicName=topic, withRetriesLeft=True)
 
-    with subprocess.Popen([*command, api.url, CLIENT_ID, CLIENT_SECRET, topic], env=environment) as worker:
+    with subprocess.Popen([*command, topic], env=environment) as worker:
         try:
             wait_until(is_done)
         finally:
@@ -106,6 +110,17 @@ def test_a_worker_completes_fails_throws_and_returns_each_type(api, environment,
     assert [it["incidentMessage"] for it in api.get("incident", processInstanceId=failed)] == ["No stock"]
     assert [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=thrown)] == ["repair"]
     assert api.variables(thrown) == {"why": typed("String", "late")}
+
+
+@pytest.mark.parametrize("client", ["camunda", "javascript"])
+def test_a_worker_without_a_login_has_its_credential_in_the_address(api, environment, tmp_path, client):
+    name = new_name()
+    api.deploy(model(name, external(name), REVIEW))
+    instance = api.start(name, "complete", EACH_TYPE)
+
+    work_off(api, environment, tmp_path, client, name, has_login=False)
+
+    assert [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=instance)] == ["review"]
 
 
 def test_an_application_deploys_starts_correlates_claims_and_completes(api, environment, tmp_path):

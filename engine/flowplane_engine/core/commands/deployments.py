@@ -30,6 +30,7 @@ from flowplane_engine.core.state.formats import (
     CONTROLS_FORMAT,
     DECISIONS_FORMAT,
     FLOW_CONTROL_FORMAT,
+    INBOX_FORMAT,
     OUTAGES_FORMAT,
     check_format,
     require_format,
@@ -149,6 +150,10 @@ class Deployments:
             if not isinstance(model, Form) and model.newest_feature:
                 needed = OUTAGES_FORMAT
                 feature = model.newest_feature
+        for model in models:
+            if isinstance(model, Process) and model.latest_feature:
+                needed = INBOX_FORMAT
+                feature = model.latest_feature
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 

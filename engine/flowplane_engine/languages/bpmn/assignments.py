@@ -16,6 +16,8 @@ from flowplane_engine.languages.local_times import find_due, from_local
 HEADER_PREFIX: Final = "io.camunda.zeebe:"
 DEFAULT_PRIORITY: Final = 50
 MAX_PRIORITY: Final = 100
+# Camunda 7 stores no longer texts either.
+MAX_TEXT_LENGTHS: Final = {"name": 255, "description": 4000}
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _decode_names = msgspec.json.Decoder(list[str]).decode
@@ -69,7 +71,7 @@ _ATTRIBUTES: Final[dict[str, tuple[Callable[[str], Any], Any]]] = {
     "creationDate": (read_time, write_time(0)),
     "formKey": (str, None),
     "externalReference": (str, None),
-    # A task has these two only if a Camunda 7 model computes them.
+    # A task has these two only if a Camunda 7 model computes them, or a client has changed them.
     "name": (str, None),
     "description": (str, None),
 }

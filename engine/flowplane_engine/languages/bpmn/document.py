@@ -123,6 +123,11 @@ def text(xml: XmlElement) -> str:
     return ("".join(xml.itertext()) if len(xml) else xml.text or "").strip()
 
 
+def read_documentation(xml: XmlElement) -> str:
+    """Return an element's documentation, or ""."""
+    return "\n\n".join([(it.text or "").strip() for it in children(xml, "documentation")])
+
+
 def children(xml: XmlElement, *kinds: str) -> Iterator[XmlElement]:
     """Return the children of some kinds."""
     found: Iterator[XmlElement] = xml.iterchildren(*(BPMN + kind for kind in kinds))

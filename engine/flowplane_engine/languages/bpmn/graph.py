@@ -139,7 +139,7 @@ class Mapping:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A job definition. `computed_headers` are evaluated when the job is created. User tasks have form and name."""
+    """A job definition. `computed_headers` are evaluated when the job is created. User tasks have form and texts."""
 
     type: Expression
     retries: Expression
@@ -149,6 +149,7 @@ class Job:
     form_binding: Binding | None = None
     name: str = ""
     priority: Expression | None = None
+    description: str = ""
 
 
 @dataclass(slots=True, eq=False)
@@ -322,6 +323,7 @@ class Process:
         may_read: the answers of `may_process_read` so far, by the names of variables.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.flow.bindings`); given at deployment.
+        latest_feature: what releases before 1.10.0 cannot read in it, as a plural, or "".
         newest_feature: what releases before 1.9.0 cannot read in it, as a plural, or "".
         recent_feature: what releases before 1.7.0 cannot read in its texts, as a plural, or ""; as `warnings`.
         resource_name: the name of its file; given at deployment.
@@ -352,6 +354,7 @@ class Process:
     bound: dict[str, int] = field(default_factory=dict)
     recent_feature: str = ""
     newest_feature: str = ""
+    latest_feature: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
     is_camunda7: bool = False

@@ -125,6 +125,7 @@ def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
         check_portability(draft)
     draft.process.recent_feature = source.recent_feature
     draft.process.newest_feature = source.newest_feature
+    draft.process.latest_feature = source.latest_feature
     draft.process.warnings = source.warnings.take()
     return draft
 

@@ -11,7 +11,7 @@ from flowplane_engine.languages.feel.context import Scope
 from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.feel.unary_tests import INPUT, CompiledTest, ConstantTests, Outcome
 from flowplane_engine.languages.feel.values import is_in
-from flowplane_engine.languages.juel import JuelExpression
+from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 
 
 class FeelCondition(UnaryTests):
@@ -51,7 +51,7 @@ class JuelCondition(UnaryTests):
     def __init__(self, text: str) -> None:
         super().__init__("")
         self.text = text
-        self.expression = JuelExpression(text)
+        self.expression = JuelExpression(text, unsupported=TYPED_GETTERS)
         self._error = self.expression.error
 
     def matches(self, value: Any, context: Context, name: str = INPUT) -> bool:
@@ -71,7 +71,7 @@ class JuelFormula(JuelExpression):
     __slots__ = ("type_ref",)
 
     def __init__(self, text: str, type_ref: str = "") -> None:
-        super().__init__(text)
+        super().__init__(text, unsupported=TYPED_GETTERS)
         self.type_ref = type_ref
 
     def evaluate(self, context: Context, *expected: str) -> Any:

@@ -38,10 +38,11 @@ class JuelExpression(Expression):
         variable: The name `x` if the text is exactly `${x}`, and otherwise None.
         names: The variables that it reads by their bare names.
         objects: Those of them whose properties or methods it uses.
+        methods: The methods of `execution` and `task` that it calls.
         writes: Whether it changes a variable or the task.
     """
 
-    __slots__ = ("_owners", "_tree", "names", "objects", "variable", "writes")
+    __slots__ = ("_owners", "_tree", "methods", "names", "objects", "variable", "writes")
 
     def __init__(
         self, text: str, *, task_object: str = "", can_write: bool = False, unsupported: frozenset[str] = frozenset()
@@ -56,6 +57,7 @@ class JuelExpression(Expression):
         self.variable: str | None = None
         self.names: frozenset[str] = frozenset()
         self.objects: frozenset[str] = frozenset()
+        self.methods: frozenset[str] = frozenset()
         self.writes = False
         self._owners = ("execution", task_object) if task_object else ("execution",)
         self._tree = Node(Kind.LITERAL, text)
@@ -68,6 +70,7 @@ class JuelExpression(Expression):
             return
         self.names = frozenset(inspection.names)
         self.objects = frozenset(inspection.objects)
+        self.methods = frozenset(inspection.methods)
         self.writes = inspection.writes
         problems = list(dict.fromkeys(inspection.problems))[:_MAX_PROBLEMS]
         if self.writes and not can_write:

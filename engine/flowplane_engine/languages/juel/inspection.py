@@ -26,6 +26,7 @@ class Inspection:
     Attributes:
         names: The variables that must exist if their part of the expression runs.
         objects: Those of them whose properties or methods it uses. In Camunda 7, each could also be a bean.
+        methods: The methods of `execution` and `task` that it calls.
         writes: Whether it changes a variable or the task.
         problems: Each reason why it cannot run.
     """
@@ -34,6 +35,7 @@ class Inspection:
         """Raise `JuelSyntaxError` if the tree is too high to evaluate."""
         self.names: set[str] = set()
         self.objects: set[str] = set()
+        self.methods: set[str] = set()
         self.writes = False
         self.problems: list[str] = []
         self._owners = owners
@@ -92,6 +94,7 @@ class Inspection:
         if method is None or self._unsupported & {name, _name_property(name)}:
             self.problems.append(f"{written} is not supported. {_WAY_OUT}")
             return ""
+        self.methods.add(name)
         self.writes |= method.writes
         return "execution" if name == "getExecution" else ""
 
@@ -100,7 +103,7 @@ class Inspection:
         owners = METHODS.get((node.value, len(arguments)), {}).keys() - _NOT_VALUES
         if receiver.kind is Kind.NAME:
             # No variable has these types.
-            owners -= {"DateTime", "JsonQuery"}
+            owners -= {"DateTime", "JsonQuery", "TypedValue"}
         if not arguments and _name_property(node.value):
             # A call such as `order.getId()` is far more often one of the application's classes.
             owners -= VALUE_CLASSES.keys()

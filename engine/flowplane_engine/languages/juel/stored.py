@@ -30,6 +30,7 @@ from flowplane_engine.languages.juel.values import (
     TypedList,
     TypedMap,
     TypedSet,
+    TypedValue,
     name_type,
 )
 from flowplane_engine.languages.variable_json import split_list
@@ -158,6 +159,9 @@ def _apply_to_item(item: Any, known: ObjectType) -> Any:
 
 def store(value: Any, context: Context) -> Stored:
     """Return a value as a variable holds it, with its type."""
+    if isinstance(value, TypedValue):
+        context.spend(0, len(value.json))
+        return Stored(value.json, value.stored_type)
     json = encode_json(to_plain(value))
     context.spend(0, len(json))
     if isinstance(value, TypedList | TypedMap) and (stored_type := value.stored_type or _name_classes(value, context)):

@@ -91,6 +91,14 @@ class JsonQuery:
 
 
 @dataclass(frozen=True, slots=True)
+class TypedValue:
+    """A variable as it is stored, which keeps its type wherever it is stored again."""
+
+    json: bytes
+    stored_type: str
+
+
+@dataclass(frozen=True, slots=True)
 class Owner:
     """The object `execution` or `task`."""
 

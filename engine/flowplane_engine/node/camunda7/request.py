@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, find_first_release
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.camunda7.files import is_file, store_files
 from flowplane_engine.node.camunda7.lenient_values import convert_member
@@ -27,7 +27,7 @@ from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_id
 from flowplane_engine.protocol.camunda7.variables import TypedValue, store_variables
 from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, FIRST_CAMUNDA7, Process, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 
 if TYPE_CHECKING:
@@ -68,12 +68,26 @@ class History:
     node: Node
     view: AskView | None
 
-    async def ask_view(self, route: str, name: str = "", query: str = "", body: bytes = b"") -> HttpResponse:
-        """Return what a route of the view says, once the view has all acknowledged commands. Raises `Refused`."""
+    async def ask_view(
+        self,
+        route: str,
+        name: str = "",
+        query: str = "",
+        body: bytes = b"",
+        *,
+        changes: bool = False,
+        scopes: frozenset[str] | None = None,
+    ) -> HttpResponse:
+        """Return what a route of the view says, once the view has all acknowledged commands.
+
+        A request that `changes` something is never repeated, and is replicated before its response.
+        Raises `Refused`.
+        """
         if self.view is None:
             raise Refused(NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
         target = f"{REST_TARGET}{quote(name, safe='')}?{query}"
-        return await read_view_response(await self.view(ClientRequest("GET", target, body, None, rest_route=route)))
+        call = ClientRequest("POST" if changes else "GET", target, body, scopes, rest_route=route)
+        return await read_view_response(await self.view(call))
 
     async def read_view(self, route: str, name: str = "", body: object = None) -> Any:
         """Like `ask_view`, with JSON values in both directions."""
@@ -88,16 +102,21 @@ class Cluster(History):
     commands: Commands
     presence: WorkerPresence
     background: BackgroundTasks
+    # Returns the scopes and the subject of an authorization header. An engine without tokens has none.
+    read_scopes: Callable[[str], frozenset[str]] | None = None
 
     @property
     def is_upgraded(self) -> bool:
         """Whether all nodes know named deployments, start forms and File variables."""
-        return max(self.node.first_replica.state.format, self.node.find_common_format()) >= OUTAGES_FORMAT
+        return self._reads_format(OUTAGES_FORMAT)
 
-    def check_release(self) -> None:
-        """Raise `Refused` unless the cluster `is_upgraded`."""
-        if not self.is_upgraded:
-            reason = f"This needs release {FIRST_APPLICATIONS.release} on all nodes, and nothing was done."
+    def _reads_format(self, data_format: int) -> bool:
+        return max(self.node.first_replica.state.format, self.node.find_common_format()) >= data_format
+
+    def check_release(self, data_format: int = OUTAGES_FORMAT) -> None:
+        """Raise `Refused` unless all nodes have the release that has brought a data format."""
+        if not self._reads_format(data_format):
+            reason = f"This needs release {find_first_release(data_format)} on all nodes, and nothing was done."
             raise Refused(f"{reason} Try again after the upgrade.", RpcStatus.UNAVAILABLE)
 
     def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> Reply[bytes]:

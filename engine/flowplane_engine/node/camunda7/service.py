@@ -38,7 +38,7 @@ from flowplane_engine.node.server.http import FileResponder, HttpResponse, descr
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import TIME_ZONE, UNKNOWN_KEY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Route
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Declaration, Process, Route
 from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, Dialect
 from flowplane_engine.protocol.routes.exported import read_view_routes
 from flowplane_engine.protocol.routes.table import Match, RouteTable
@@ -78,7 +78,7 @@ def load_table() -> RouteTable[Route[Camunda7Request]]:
     routes = [route for router in _ROUTERS for route in router.routes]
     for declared in read_view_routes():
         if declared.dialect is Dialect.CAMUNDA7:
-            handler = partial(_forward, f"{declared.method} {declared.path}")
+            handler = partial(_forward, declared)
             routes.append(Route(**msgspec.structs.asdict(declared), handler=handler))
     routes = [each for route in routes for each in list_tenant_routes(route)]
     # "process-definition/key/xml" asks for the process named xml.
@@ -203,6 +203,14 @@ def _read_query(head: HttpHead) -> str:
     return "&".join(part for part in query.split("&") if not part.startswith("_="))
 
 
-async def _forward(route: str, request: Camunda7Request) -> HttpResponse:
+async def _forward(declared: Declaration, request: Camunda7Request) -> HttpResponse:
+    cluster = request.cluster
+    changes = declared.forwarding is not None and declared.forwarding.is_change
+    scopes = None
+    # The view notes who has made a change.
+    if changes and cluster.read_scopes is not None:
+        scopes = cluster.read_scopes(request.head.authorization)
+    route = f"{declared.method} {declared.path}"
     query = _read_query(request.head)
-    return await request.cluster.ask_view(route, "".join(request.names), query, request.content)
+    name = "/".join(request.names)
+    return await cluster.ask_view(route, name, query, request.content, changes=changes, scopes=scopes)

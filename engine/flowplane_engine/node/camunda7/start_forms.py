@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.node.camunda7.deployed_files import download_file, download_form, read_deployment
 from flowplane_engine.node.camunda7.request import Camunda7Request, make_router
 from flowplane_engine.node.gateway.calls.definitions import get_start_form
@@ -30,15 +31,22 @@ if TYPE_CHECKING:
 route = make_router(Scope.READ_INSTANCES, Scope.WRITE_INSTANCES, Scope.DEPLOY)
 
 
-async def _get_form(_request: Camunda7Request, process: FoundProcess) -> Json:
-    return await asyncio.to_thread(describe_start_form, process.xml, process.start_id)
+async def _get_form(request: Camunda7Request, process: FoundProcess) -> Json:
+    form = await asyncio.to_thread(describe_start_form, process.xml, process.start_id, process.is_camunda7)
+    link = form["camundaFormRef"]
+    # Camunda 7 has no binding to a version tag, so its clients get the number of the version that has the tag.
+    is_tagged = link and link["binding"] == "version" and not process.is_camunda7
+    if is_tagged and (found := (await request.call(get_start_form, Lookup(process.key))).content):
+        link["version"] = msgspec.json.decode(found)["version"]
+    return form
 
 
 async def _get_deployed_form(request: Camunda7Request, process: FoundProcess) -> HttpResponse | bytes:
     form = await _get_form(request, process)
-    if form["key"]:
+    is_embedded = not process.is_camunda7 and (form["key"] or "").startswith(EMBEDDED_PREFIX)
+    if form["key"] and not is_embedded:
         return await download_form(request.cluster, process.key, form["key"])
-    if not form["camundaFormRef"]:
+    if not form["camundaFormRef"] and not is_embedded:
         raise Refused(f"The start event of {process.id!r} has neither a formKey nor a formRef.")
     if found := (await request.call(get_start_form, Lookup(process.key))).content:
         return str(msgspec.json.decode(found)["schema"]).encode()

@@ -8,16 +8,19 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.state.formats import INBOX_FORMAT
+from flowplane_engine.languages.bpmn.assignments import MAX_PRIORITY
 from flowplane_engine.node.camunda7.deployed_files import download_form, name_form_file
 from flowplane_engine.node.camunda7.former_ids import find_definition_key
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.gateway.calls.user_tasks import change_user_task, get_user_task, get_user_task_form
-from flowplane_engine.node.gateway.camunda7.commands import CompleteTask, ReadVariables
+from flowplane_engine.node.gateway.camunda7.commands import ChangeCandidate, CompleteTask, ReadVariables, UpdateTask
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup, UserTaskChange
 from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.camunda7.names import read_date
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, FIRST_TASK_UPDATES
 from flowplane_engine.support.reply_chains import follow_outcome
 
 if TYPE_CHECKING:
@@ -42,6 +45,75 @@ class _CompletionBody(Body):
 
     variables: Variables = {}
     with_variables_in_return: bool = False
+
+
+class _TaskBody(Body):
+    """A whole task. As in Camunda 7, a member that is missing loses its value."""
+
+    unfollowed = ("owner", "delegationState", "parentTaskId", "caseInstanceId")
+
+    name: str = ""
+    description: str = ""
+    assignee: str = ""
+    priority: int = 0
+    due: str = ""
+    follow_up: str = ""
+    tenant_id: str = ""
+
+
+class _LinkBody(Body):
+    unfollowed = ()
+
+    type: str = ""
+    user_id: str | None = None
+    group_id: str | None = None
+
+
+@route("PUT", "/task/{id}", since=FIRST_TASK_UPDATES)
+def _update(request: Camunda7Request) -> Reply[bytes]:
+    request.cluster.check_release(INBOX_FORMAT)
+    body = request.read(_TaskBody)
+    if not 0 <= body.priority <= MAX_PRIORITY:
+        raise Refused(f"In this engine, a task's priority is from 0 to {MAX_PRIORITY}. Nothing was changed.")
+    attributes = {
+        "name": body.name,
+        "description": body.description,
+        "assignee": body.assignee,
+        "priority": str(body.priority),
+        "dueDate": _read_optional_date("due", body.due),
+        "followUpDate": _read_optional_date("followUp", body.follow_up),
+    }
+    return request.cluster.run(request.key, UpdateTask(attributes, body.tenant_id))
+
+
+def _read_optional_date(name: str, text: str) -> str:
+    try:
+        return text and read_date(text)
+    except ValueError as expected:
+        raise Refused(f"A task's {name} must be {expected}.") from None
+
+
+@route("POST", "/task/{id}/identity-links", since=FIRST_TASK_UPDATES)
+def _add_identity_link(request: Camunda7Request, *, is_added: bool = True) -> Reply[bytes]:
+    request.cluster.check_release(INBOX_FORMAT)
+    link = request.read(_LinkBody)
+    if (link.user_id is None) == (link.group_id is None):
+        raise Refused("An identity link needs either a userId or a groupId.")
+    name = link.user_id or link.group_id or ""
+    if not name or name != name.strip():
+        raise Refused("The id of a user or a group cannot be empty, or have spaces around it.")
+    if link.type == "candidate":
+        attribute = "candidateUsers" if link.user_id else "candidateGroups"
+        return request.cluster.run(request.key, ChangeCandidate(attribute, name, is_added))
+    if link.type == "assignee" and link.user_id:
+        # Camunda 7 removes the assignee, whichever user the link names.
+        return request.cluster.run(request.key, UpdateTask({"assignee": name if is_added else ""}, ""))
+    raise Refused("In this engine, an identity link has the type candidate, or for a user the type assignee.")
+
+
+@route("POST", "/task/{id}/identity-links/delete", since=FIRST_TASK_UPDATES)
+def _delete_identity_link(request: Camunda7Request) -> Reply[bytes]:
+    return _add_identity_link(request, is_added=False)
 
 
 @route("POST", "/task/{id}/claim")

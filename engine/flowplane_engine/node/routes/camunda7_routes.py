@@ -43,7 +43,8 @@ class Camunda7Routes:
         from flowplane_engine.node.camunda7.request import Cluster  # noqa: PLC0415
         from flowplane_engine.node.camunda7.service import Camunda7Service, load_table  # noqa: PLC0415
 
-        cluster = Cluster(self.node, self.view, self.commands, self.presence, BackgroundTasks())
+        read_scopes = self.verifier.read_scopes if self.verifier else None
+        cluster = Cluster(self.node, self.view, self.commands, self.presence, BackgroundTasks(), read_scopes)
         if self.verifier is None:
             return Camunda7Service(cluster, None).route
         service = Camunda7Service(cluster, self.verifier.authorize)

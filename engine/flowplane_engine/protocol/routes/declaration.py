@@ -42,6 +42,7 @@ FIRST_CAMUNDA7: Final = Since("1.8.0")
 FIRST_CELLS: Final = Since("1.8.0")
 FIRST_SUSPENSIONS: Final = Since("1.9.0")
 FIRST_APPLICATIONS: Final = Since("1.9.0")
+FIRST_TASK_UPDATES: Final = Since("1.10.0")
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
@@ -105,7 +106,7 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
         needs_author: the change log names the caller, although the route has no `audit_name`.
         has_dry_run: a body with `dry_run` changes nothing, so it is not journaled.
         parameters: the query parameters of a route below /v2 or /engine-rest. Others are refused.
-        forwarding: for a route below /v2 that has a body and that the view serves.
+        forwarding: for a route that the view serves, if it has a body below /v2, or is a change below /engine-rest.
         is_transfer: a route below /v2 holds a whole file in memory, so only a few such requests run at once.
         max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.
     """

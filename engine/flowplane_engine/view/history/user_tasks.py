@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute, write_time
+from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, MAX_TEXT_LENGTHS, read_attribute, write_time
 from flowplane_engine.languages.bpmn.dialects import parse_version, read_setting
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, read_form_id
 from flowplane_engine.view.history.definitions import is_camunda7
@@ -133,12 +133,7 @@ class UserTasks:
             created = write_time(started_at)
         form = self._find_forms(definition).get(element_id, _NO_FORM)
         self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, *form))
-        texts = read_attribute(headers, "name"), read_attribute(headers, "description")
-        if any(texts):
-            # Camunda 7 stores no longer texts either.
-            self._execute(
-                "REPLACE INTO task_names VALUES (?, substr(?, 1, 255), substr(?, 1, 4000))", (event.key, *texts)
-            )
+        self._store_texts(event.key, headers)
         lists = self._set_attributes(event.key, headers, follows_model=not event.headers)
         self._sampler.count(instance, ROW_BYTES + len(event.headers) + LISTED_BYTES * lists)
         return True
@@ -147,7 +142,15 @@ class UserTasks:
         headers = decode_headers(event.headers)
         assignee = read_attribute(headers, "assignee") or ""
         self._execute(_NOTE_TAKEN, (now if assignee else 0, key, assignee))
+        self._execute("DELETE FROM task_names WHERE key = ?", (key,))
+        self._store_texts(key, headers)
         self._set_attributes(key, headers)
+
+    def _store_texts(self, key: int, headers: dict[str, str]) -> None:
+        """Store a task's own name and description, if it has any."""
+        texts = [(read_attribute(headers, name) or "")[:limit] or None for name, limit in MAX_TEXT_LENGTHS.items()]
+        if any(texts):
+            self._execute("REPLACE INTO task_names VALUES (?, ?, ?)", (key, *texts))
 
     def _set_attributes(self, key: int, headers: dict[str, str], *, follows_model: bool = False) -> int:
         """Return on how many lists the task is."""

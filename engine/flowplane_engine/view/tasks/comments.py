@@ -15,12 +15,13 @@ from flowplane_engine.protocol.types import Input, Key, about
 from flowplane_engine.support.times import MINUTE, to_datetime
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.tasks.lists import find_task
-from flowplane_engine.view.tasks.notes import Note, NoteKind, delete_note, list_notes, write_note
+from flowplane_engine.view.tasks.notes import Note, NoteKind, count_notes, delete_note, list_notes, write_note
 
 MAX_COMMENTS: Final = 100
+MAX_COMMENT_LENGTH: Final = 2000
 _REPEAT_MS: Final = 10 * MINUTE
 
-CommentText: TypeAlias = Annotated[str, msgspec.Meta(max_length=2000)]
+CommentText: TypeAlias = Annotated[str, msgspec.Meta(max_length=MAX_COMMENT_LENGTH)]
 
 route = Router[ViewRequest](FIRST_TASK_QUEUES, spread=Spread.BY_KEY, scopes=(Scope.WORK_TASKS,), audit_name=None)
 
@@ -110,6 +111,14 @@ def commenting(request: ViewRequest, task: int, text: str) -> Iterator[None]:
         raise
 
 
+def append_comment(request: ViewRequest, task: int, text: str) -> Note:
+    """Store a further comment on a task that the caller may see. Raises `Refused`."""
+    if count_notes(request.database, task)[NoteKind.COMMENT] >= MAX_COMMENTS:
+        detail = f"This task has {MAX_COMMENTS} comments, which is the limit. Delete one first."
+        raise Refused(detail, HTTPStatus.CONFLICT, "RESOURCE_EXHAUSTED")
+    return write_note(request, task, NoteKind.COMMENT, text)
+
+
 def describe_author(request: ViewRequest, note: Note) -> Authored:
     """Return who has written a note."""
     return {
@@ -122,14 +131,10 @@ def describe_author(request: ViewRequest, note: Note) -> Authored:
 def _add(request: ViewRequest, task: int, text: str) -> tuple[Note, bool]:
     """Return the comment, and whether it is new."""
     find_task(request, task)
-    comments = list_notes(request.database, task, NoteKind.COMMENT)
-    for last in comments[-1:]:
+    for last in list_notes(request.database, task, NoteKind.COMMENT)[-1:]:
         if (last.actor, last.text) == (request.actor_id, text) and request.now - last.written_at < _REPEAT_MS:
             return last, False
-    if len(comments) >= MAX_COMMENTS:
-        detail = f"This task has {MAX_COMMENTS} comments, which is the limit. Delete one first."
-        raise Refused(detail, HTTPStatus.CONFLICT, "RESOURCE_EXHAUSTED")
-    return write_note(request, task, NoteKind.COMMENT, text), True
+    return append_comment(request, task, text), True
 
 
 def _find_own(request: ViewRequest, comment_id: int, *, takes_any: bool) -> Note:

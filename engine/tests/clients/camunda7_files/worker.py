@@ -15,4 +15,5 @@ def handle(task):
 
 
 worker_class = import_module(f"{package}.external_task.external_task_worker").ExternalTaskWorker
-worker_class(1, url, {"auth_basic": {"username": user, "password": password}}).subscribe(["idle", topic], handle)
+settings = {"auth_basic": {"username": user, "password": password}} if user else {}
+worker_class(1, url, settings).subscribe(["idle", topic], handle)

@@ -247,6 +247,14 @@ def test_candidates_with_both_kinds_of_expressions_need_the_release_that_reads_t
         scenario.do(scenario.engine.deploy, [("a.bpmn", file)], max_format=6, choice=DialectChoice.CAMUNDA7)
 
 
+def test_typed_variables_need_the_release_that_reads_them():
+    scenario = Camunda7(line(external("a")))
+    file = line(external("it", parameters({"copy": "${execution.getVariableTyped('scan')}"})))
+
+    with pytest.raises(CommandRejected, match=r"getVariableTyped need release 1\.10\.0"):
+        scenario.do(scenario.engine.deploy, [("a.bpmn", file)], max_format=7, choice=DialectChoice.CAMUNDA7)
+
+
 IGNORED = {
     "an empty role": node("userTask", "it", tag("humanPerformer")),
     "the role of a service task": external("it", ROLE),

@@ -9,10 +9,12 @@ from functools import partial
 from itertools import pairwise
 
 import httpx
+from tests.node.gateway.tokens import AUDIENCE
 from tests.servers.camunda7 import TIME_ZONE, decode_java
 
 NAMESPACES = 'xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:camunda="http://camunda.org/schema/1.0/bpmn"'
 LOCAL_TIME = re.compile(r'"(\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}\+0[12]00)"')
+CLIENT_ID = "fpc_" + "a" * 20
 AS_JSON = {"serializationDataFormat": "application/json"}
 
 
@@ -55,6 +57,8 @@ def external(topic, step_id="work", attributes="", extensions=""):
 MESSAGE = '<messageEventDefinition messageRef="message"/>'
 RECEIVE = step("intermediateCatchEvent", "receive", content=MESSAGE)
 REVIEW = step("userTask", "review", 'name="Review" camunda:candidateGroups="sales"')
+SETTINGS = 'name="Review" camunda:assignee="ada" camunda:candidateGroups="sales" camunda:priority="70"'
+DOCUMENTED = step("userTask", "review", SETTINGS, "<documentation>Check it</documentation>")
 CATCH_ERROR = """<boundaryEvent id="caught" attachedToRef="work">
     <errorEventDefinition errorRef="error"/></boundaryEvent>
     <sequenceFlow id="toRepair" sourceRef="caught" targetRef="repair"/><userTask id="repair"/>"""
@@ -153,6 +157,17 @@ class Api:
 
     def variables(self, instance):
         return self.get(f"process-instance/{instance}/variables", deserializeValues=False)
+
+
+def open_task(api, name, task=DOCUMENTED, variables=None):
+    api.deploy(model(name, task))
+    (task_id,) = api.ids("task", processInstanceId=api.start(name, variables=variables))
+    return f"task/{task_id}"
+
+
+def with_scopes(issuer, *scopes):
+    token = issuer.token(aud=[f"{AUDIENCE}/scoped"], scope=" ".join(scopes), sub=CLIENT_ID)
+    return {"authorization": f"Bearer {token}"}
 
 
 def assert_refused(response, status, text):

@@ -12,23 +12,27 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.view.queries.camunda7.listing import list_items
 from flowplane_engine.view.routes import REST_ROUTES
 from tests.languages.bpmn import build
-from tests.node.camunda7.client import AS_JSON, EACH_TYPE, assert_refused, external, model, step, typed, values
-from tests.node.gateway.tokens import AUDIENCE
+from tests.node.camunda7.client import (
+    AS_JSON,
+    CLIENT_ID,
+    EACH_TYPE,
+    assert_refused,
+    external,
+    model,
+    step,
+    typed,
+    values,
+    with_scopes,
+)
 from tests.node.process import ROOT
 
 from tests.waiting import wait_until
 
 OPERATIONS = list_operations()
-CLIENT_ID = "fpc_" + "a" * 20
 
 
 def fill(route):
     return re.sub(r"\{[^}]+\}", "1", route)
-
-
-def with_scopes(issuer, *scopes):
-    token = issuer.token(aud=[f"{AUDIENCE}/scoped"], scope=" ".join(scopes), sub=CLIENT_ID)
-    return {"authorization": f"Bearer {token}"}
 
 
 def list_journaled(node, operation):
@@ -114,7 +118,8 @@ def test_each_filter_and_order_is_valid_sql_and_an_unknown_one_is_refused(ours):
             continue
         (listing,) = route.handler.args
         send = partial(ours.send, "GET", route.path)
-        for name in listing.filters:
+        # That one has no form for a URL.
+        for name in listing.filters.keys() - {"orQueries"}:
             statuses = (send(params={name: sample, "maxResults": 1}).status_code for sample in samples)
             assert next(status for status in statuses if status != 400) == 200, (route.path, name)
         for name in listing.sorts:
@@ -141,7 +146,7 @@ def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
         ("POST signal", {"name": name, "executionId": instance}, "executionId"),
         (f"POST process-instance/{instance}/variables", {"modifications": values(a=1), "deletions": ["b"]}, "delete"),
         (f"DELETE process-instance/{instance}?skipSubprocesses=true", None, "skipSubprocesses"),
-        ("POST task", {"orQueries": [{"assignee": "ada"}]}, "orQueries"),
+        ("POST task", {"orQueries": [{"owner": "ada"}]}, "owner"),
         ("POST task", {"assignee": {"$neq": "ada"}}, "assignee"),
         ("GET task?variableNamesIgnoreCase=true", None, "variableNamesIgnoreCase"),
         ("GET task?sortBy=id", None, "sortOrder"),

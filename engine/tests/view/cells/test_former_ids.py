@@ -8,7 +8,7 @@ from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.view.routes import REST_ROUTES
 from msgspec.structs import replace
 from tests.core.camunda7.build import external, flow, line, node, tag
-from tests.view.cells.orders import compare
+from tests.view.cells.orders import compare, read
 from tests.view.cells.scenario import CellScenario
 from tests.view.scenario import ViewScenario
 
@@ -72,6 +72,24 @@ def test_tasks_and_definitions_keep_their_ids(scenario):
     assert incident["configuration"] == "102"
     assert compare(scenario, "GET /process-definition/key/{name}/xml", "process")["id"] == DEFINITION
     assert compare(scenario, "GET /process-definition/{id}", DEFINITION)["deploymentId"] != DEFINITION
+
+
+def test_an_inbox_has_variables_and_finds_a_task_by_its_former_id(scenario):
+    inbox = {"orQueries": [{"taskId": "103", "processVariables": [{"name": "total", "operator": "eq", "value": 1}]}]}
+
+    tasks = compare(scenario, "POST /task", withTaskVariablesInReturn=True, **inbox)
+
+    assert sorted(task["variables"]["total"]["value"] for task in tasks) == [1, 2]
+    assert compare(scenario, "POST /task/count", **inbox) == {"count": 2}
+
+
+def test_a_comment_names_its_task_and_instance_by_their_former_ids(scenario):
+    task = str(scenario.hidden[2])
+
+    comment = read(scenario.several, "POST /task/{id}/comment/create", task, message="Fine")
+
+    assert (comment["taskId"], comment["processInstanceId"], comment["rootProcessInstanceId"]) == ("103", "101", "101")
+    assert read(scenario.several, "GET /task/{id}/comment/{name}", f"{task}/{comment['id']}") == comment
 
 
 def test_the_console_finds_an_instance_by_the_former_id_of_its_task(scenario):

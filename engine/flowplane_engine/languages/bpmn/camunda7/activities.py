@@ -169,6 +169,7 @@ class ActivityReader:
         xml = self._xml
         job = self._add_job(Expression(NATIVE_USER_TASK_TYPE), {})
         job.name = document.attribute(xml, "name")
+        job.description = document.read_documentation(xml)
         for name, text in (("name", job.name), ("description", _read_child(xml, "documentation"))):
             if not (value := self._read(f"a {name}", text)).is_constant:
                 job.computed_headers[HEADER_PREFIX + name] = ComputedText(value.text)

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 _SCOPES: Final = (Behavior.SCOPE, Behavior.CALL, Behavior.CATCH)
 # A call such as `execution.getVariable("name")`. The name is missing if it is computed.
-_VARIABLE_CALL: Final = re.compile(r"""Variable(?:Local)?\s*\(\s*(?:["']([^"']*)["']\s*\))?""")
+_VARIABLE_CALL: Final = re.compile(
+    r"""Variable(?:Local)?(?:Typed)?\s*\(\s*(?:["']([^"']*)["']\s*(?:,\s*(?:true|false)\s*)?\))?"""
+)
 
 
 def read_settings(draft: Draft) -> None:

@@ -116,6 +116,7 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
     element.job.name, element.job.form_id = document.attribute(xml, "name"), read_form_id(xml)
+    element.job.description = document.read_documentation(xml)
     element.job.form_binding = read_form_binding(source, xml)
     for extension_name, names in (_NATIVE_USER_TASK_HEADERS if is_native else _USER_TASK_HEADERS).items():
         extension = document.extension(xml, extension_name)

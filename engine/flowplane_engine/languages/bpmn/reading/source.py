@@ -10,7 +10,7 @@ from flowplane_engine.languages.bpmn.problems import Problems, shorten
 from flowplane_engine.languages.bpmn.warnings import WarningCode, Warnings
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.languages.feel.tokens import has_marked_name
-from flowplane_engine.languages.juel import JuelExpression
+from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement
@@ -42,6 +42,7 @@ class Source:
             self.warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
         self.recent_feature = ""
         self.newest_feature = ""
+        self.latest_feature = ""
         # The `objects` of that process's JUEL, each with the first element that uses it.
         self.juel_objects: dict[str, XmlElement] = {}
         self.processes = list(document.children(root, "process"))
@@ -98,4 +99,6 @@ class Source:
         else:
             for name in sorted(expression.objects):
                 self.juel_objects.setdefault(name, owner)
+        if expression.methods & TYPED_GETTERS:
+            self.latest_feature = "Calls of getVariableTyped"
         return expression

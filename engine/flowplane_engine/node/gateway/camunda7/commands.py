@@ -159,6 +159,21 @@ class CompleteTask(Command):
     is_from_form: bool = False
 
 
+class UpdateTask(Command):
+    """Gives a user task these attributes (`languages.bpmn.assignments`); "" removes one."""
+
+    attributes: dict[str, str]
+    tenant_id: str
+
+
+class ChangeCandidate(Command):
+    """Adds a name to a user task's `candidateUsers` or `candidateGroups`, or removes it."""
+
+    attribute: str
+    name: str
+    is_added: bool
+
+
 class Evaluate(Command):
     """Evaluates a decision by its key, or else its latest version."""
 
@@ -181,6 +196,7 @@ class FoundProcess(msgspec.Struct):
     resource_name: str
     xml: bytes
     start_id: str
+    is_camunda7: bool = True
 
 
 class ReadStartVariables(Command):

@@ -74,7 +74,7 @@ def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess
     """Return a `FoundProcess`."""
     process = partition.engine.find_process(command.process_id, command.process_key)
     start_id = process.root.start.id if process.root.start else ""
-    found = FoundProcess(process.key, process.id, process.resource_name, process.xml, start_id)
+    found = FoundProcess(process.key, process.id, process.resource_name, process.xml, start_id, process.is_camunda7)
     return FoundValue.of(found)
 
 

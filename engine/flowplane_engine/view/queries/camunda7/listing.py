@@ -187,6 +187,12 @@ def _check_length(items: Sized) -> None:
         raise Refused(f"More than {MAX_ROWS:,} items match. Read them in pages, with firstResult and maxResults.")
 
 
+def check_size(size: int) -> None:
+    """Raise `Refused` if a list with texts of this length is too large."""
+    if size > _MAX_BYTES:
+        raise Refused(f"The list would have more than {_MAX_BYTES >> 20} MB. Ask for fewer items with maxResults.")
+
+
 def _read_list_query(listing: Listing, request: ViewRequest) -> _ListQuery:
     query = _read_query(listing, request)
     offset = _take_count(query, "firstResult", 0)
@@ -240,6 +246,13 @@ def read_option(given: object, name: str) -> bool:
         return read_flag(given)
     except ValueError:
         raise Refused(f"{name} is true or false.") from None
+
+
+def is_option_set(request: ViewRequest, name: str) -> bool:
+    """Return whether a flag is true in the query or in the body. Raises `Refused`."""
+    given = [*request.parameters.get(name, ()), request.read_body(dict[str, Any]).get(name)]
+    flags = [read_option(it, name) for it in given if it is not None]
+    return any(flags)
 
 
 def _count_items(listing: Listing, request: ViewRequest) -> Json:
@@ -328,8 +341,7 @@ def _read_items(
     for selected in request.database.execute(query.select(columns, limit, offset), query.values):
         row = selected[: len(columns)]
         size += sum(len(value) for value in row if isinstance(value, str))
-        if size > _MAX_BYTES:
-            raise Refused(f"The list would have more than {_MAX_BYTES >> 20} MB. Ask for fewer items with maxResults.")
+        check_size(size)
         item: Json = {**dict.fromkeys(listing.members), **listing.constants}
         for (name, member), value in zip(listing.members.items(), row, strict=False):
             if value is not None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.activity_types import EVENT_TYPES, name_type
-from flowplane_engine.protocol.camunda7.definitions import describe_file, describe_form_reference, read_documentation
+from flowplane_engine.protocol.camunda7.definitions import describe_file, describe_form_reference
 from flowplane_engine.view.history.definitions import index_elements
 from flowplane_engine.view.queries.camunda7.ids import look_up_id
 
@@ -41,7 +41,7 @@ def name_activity_types(request: ViewRequest, activities: list[Json]) -> None:
 def describe_tasks(request: ViewRequest, tasks: list[Json]) -> None:
     """Give user tasks their descriptions, and the bindings of their forms."""
     for task, xml in _pair_with_elements(request, tasks, "taskDefinitionKey"):
-        task["description"] = task["description"] or read_documentation(xml)
+        task["description"] = task["description"] or document.read_documentation(xml) or None
         if form := task.get("camundaFormRef"):
             task["camundaFormRef"] = describe_form_reference(xml, form["key"], form["version"])
 

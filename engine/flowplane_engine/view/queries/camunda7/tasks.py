@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES
 from flowplane_engine.view.history.tables.list_indexes import IS_ON_OPEN_LIST
+from flowplane_engine.view.queries.camunda7.alternatives import of_alternatives
 from flowplane_engine.view.queries.camunda7.filters import (
     ALL,
     COMMON,
@@ -38,7 +40,8 @@ from flowplane_engine.view.queries.camunda7.members import (
     suspension_of,
 )
 from flowplane_engine.view.queries.camunda7.models import describe_tasks
-from flowplane_engine.view.queries.searches.operators import NUMBER, Related
+from flowplane_engine.view.queries.camunda7.task_variables import VARIABLE_OPTIONS, add_variables
+from flowplane_engine.view.queries.searches.operators import NUMBER, FieldFilter, Related
 from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, column
 from flowplane_engine.view.queries.searches.user_tasks import FORM_KEY, USER_TASKS
@@ -46,6 +49,7 @@ from flowplane_engine.view.queries.searches.variables import in_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
+    from flowplane_engine.view.queries.request import ViewRequest
 
 _PLACE: Final = locate("t.step", "t.instance", "t.owner")
 _BUSINESS_KEY: Final = business_key_of("t.instance")
@@ -70,6 +74,12 @@ _BY_CANDIDATE: Final = {
     "candidateGroups": inside(_GROUPS, not_empty(among(_NAME))),
     "candidateGroupLike": inside(_GROUPS, like(_NAME)),
     "candidateUser": inside(_on_lists("= 'candidateUser'"), equal(_NAME)),
+}
+_ASSIGNEES: Final = _on_lists("= 'assignee'")
+# Among alternatives, SQLite looks up a few tasks only if each alternative gives it their keys.
+_BY_LISTED_ASSIGNEE: Final = {
+    "assignee": inside(_ASSIGNEES, equal(_NAME)),
+    "assigneeIn": inside(_ASSIGNEES, among(_NAME)),
 }
 _BY_ANY_CANDIDATE: Final = {
     "withCandidateGroups": only(_IN_GROUP.format("1")),
@@ -101,12 +111,36 @@ _TASK: Final = {
 }
 
 
-def _exclude_assigned(query: Json) -> None:
+def _prepare(query: Json) -> None:
     """A search by candidates finds the tasks that they can claim, unless it asks for the others too."""
+    for name in VARIABLE_OPTIONS:
+        query.pop(name, None)
     flags = [read_option(query.get(name, False), name) for name in _BY_ANY_CANDIDATE]
     is_by_candidate = any(flags) or not query.keys().isdisjoint(_BY_CANDIDATE)
-    if is_by_candidate and not read_option(query.get("includeAssignedTasks", False), "includeAssignedTasks"):
+    includes_assigned = read_option(query.get("includeAssignedTasks", False), "includeAssignedTasks")
+    if is_by_candidate and not includes_assigned:
         query["unassigned"] = True
+    if includes_assigned and not is_by_candidate and query.get("orQueries"):
+        raise Refused("includeAssignedTasks does not reach into orQueries. Put it beside the filter by candidates.")
+
+
+def _choose_alternatives(group: Json) -> dict[str, FieldFilter]:
+    """Return the filters for a group of `orQueries`. There, each filter by candidates excludes the assigned tasks."""
+    filters = {name: test for name, test in TASKS.filters.items() if name not in (*_BY_ANY_CANDIDATE, "orQueries")}
+    filters |= _BY_LISTED_ASSIGNEE
+    if not read_option(group.pop("includeAssignedTasks", False), "includeAssignedTasks"):
+        filters |= {name: inside("t.assignee IS NULL AND ({})", test) for name, test in _BY_CANDIDATE.items()}
+    elif group.keys().isdisjoint(_BY_CANDIDATE):
+        raise Refused("In orQueries, includeAssignedTasks needs a filter by candidates in its own group.")
+    # Camunda 7 has one setting for both.
+    if read_option(group.get("suspended", False), "suspended"):
+        group.pop("active", None)
+    return filters
+
+
+def _finish(request: ViewRequest, tasks: list[Json]) -> None:
+    describe_tasks(request, tasks)
+    add_variables(request, tasks)
 
 
 def _read_one_list(tasks: Listing, query: Json) -> Listing:
@@ -168,6 +202,7 @@ TASKS: Final = Listing(
         "createdBefore": with_operator(_TASK["created"], "$lt"),
         "processVariables": of_variables(in_process_variables("t.instance")),
         "taskVariables": of_variables(in_variables("t.instance", "t.owner")),
+        "orQueries": of_alternatives(_choose_alternatives),
         **EXACT_CASE,
         **COMMON,
         **by_suspension("t.instance"),
@@ -183,9 +218,10 @@ TASKS: Final = Listing(
         dueDate="due",
         followUpDate="followUp",
     ),
-    prepare=_exclude_assigned,
+    options=VARIABLE_OPTIONS,
+    prepare=_prepare,
     narrow=_read_one_list,
-    finish=describe_tasks,
+    finish=_finish,
 )
 
 route = make_router(Scope.WORK_USER_TASKS)

@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_engine.view.queries.searches.operators import Bindings
 
+STORED_TYPE: Final = (
+    "(SELECT y.type FROM variable_types y WHERE y.instance = v.instance AND y.scope = v.scope AND y.name = v.name)"
+)
 _OPTION: Final = "deserializeValues"
 _OF_TASKS: Final = "(v.instance, v.scope) IN (SELECT t.instance, t.owner FROM user_tasks t WHERE {})"
 _PLACE: Final = locate("e.step", "v.instance", "v.scope")
@@ -36,9 +39,7 @@ _SOURCES: Final = tuple(f"{source} v JOIN {_SCOPE}" for source in VARIABLE_SOURC
 _VARIABLE: Final = {
     "id": VARIABLES.members["variableKey"],
     **pick(VARIABLES.members, "name", "value", "isTruncated"),
-    "type": column(
-        "(SELECT y.type FROM variable_types y WHERE y.instance = v.instance AND y.scope = v.scope AND y.name = v.name)"
-    ),
+    "type": column(STORED_TYPE),
     **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId"),
     "activityInstanceId": column(activity_instance_of("v.scope"), ID),
     "taskId": column(

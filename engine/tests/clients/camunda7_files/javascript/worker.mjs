@@ -2,7 +2,7 @@
 import { BasicAuthInterceptor, Client, Variables, logger } from "camunda-external-task-client-js";
 
 const [baseUrl, username, password, topic] = process.argv.slice(2);
-const interceptors = new BasicAuthInterceptor({ username, password });
+const interceptors = username ? new BasicAuthInterceptor({ username, password }) : undefined;
 const client = new Client({ baseUrl, interceptors, use: logger });
 
 client.subscribe("idle", () => {});

@@ -89,6 +89,7 @@ def list_camunda7(history, path):
         instance, element_id, element, definition = describe(history, kind, path)
         values = {
             "IgnoreCase": False,
+            "orQueries": [{"assignee": kind, "candidateGroups": [kind]}],
             "^(with|include|no[tR]|rootProcessInstances)|ed$|Log$|Tenant|^(active|timers|messages|open)$": True,
             "ariables$|Values$": f"{kind}_eq_{kind}",
             "Before|After|Date$|On$": history.middle.strftime("%Y-%m-%dT%H:%M:%S.000+0000"),
