@@ -1,5 +1,6 @@
 // Runs one script with the names that Camunda 7 gives it. Add here what else your scripts need.
 import vm from "node:vm";
+import { COLLECTION_CLASSES } from "./collections.mjs";
 import { JsonNode } from "./variables.mjs";
 
 export class BpmnError extends Error {
@@ -8,6 +9,35 @@ export class BpmnError extends Error {
     if (!code) throw new TypeError("A BpmnError needs a code.");
     this.code = String(code);
   }
+}
+
+export const LANGUAGES = ["javascript", "js", "ecmascript", "graal.js", "nashorn"];
+export const CLASSES = { ...COLLECTION_CLASSES };
+for (const product of ["camunda", "operaton", "cibseven"]) CLASSES[`org.${product}.bpm.engine.delegate.BpmnError`] = BpmnError;
+
+// Nashorn, which Camunda 7 had before 7.16, gives these methods of Java to every string.
+const STRING_METHODS = new vm.Script(`
+  for (const [name, value] of Object.entries({
+    equals(other) { return String(this) === other; },
+    equalsIgnoreCase(other) { return typeof other === "string" && this.toLowerCase() === other.toLowerCase(); },
+    contains(part) { return this.includes(part); },
+    isEmpty() { return this.length === 0; },
+  })) Object.defineProperty(String.prototype, name, { value, writable: true, configurable: true });
+`);
+
+function findClass(name) {
+  if (!Object.hasOwn(CLASSES, name)) throw new TypeError(`The script worker has no class ${name}.`);
+  return CLASSES[name];
+}
+
+// Returns what a script gets for a name such as `java.util`.
+function makePackage(path) {
+  return new Proxy({}, {
+    get(_, part) {
+      const name = `${path}.${String(part)}`;
+      return Object.keys(CLASSES).some((each) => each.startsWith(`${name}.`)) ? makePackage(name) : findClass(name);
+    },
+  });
 }
 
 function makeExecution(task, variables) {
@@ -40,13 +70,14 @@ function makeExecution(task, variables) {
 export function runScript(task, variables, timeout) {
   const { script, resultVariable } = task.extensionProperties;
   if (!script) throw new Error("The task has no script.");
-  const engine = { bpm: { engine: { delegate: { BpmnError } } } };
   const globals = {
     execution: makeExecution(task, variables),
     S: (value) => new JsonNode(JSON.parse(typeof value === "string" ? value : JSON.stringify(value))),
     print: console.log,
     console,
-    org: { camunda: engine, operaton: engine, cibseven: engine },
+    Java: { type: findClass },
+    java: makePackage("java"),
+    org: makePackage("org"),
   };
   // As in Camunda 7, an assignment changes only the script's own name, and not the process variable.
   const assigned = new Map();
@@ -57,6 +88,8 @@ export function runScript(task, variables, timeout) {
       set: (value) => assigned.set(name, value),
     });
   }
-  const result = vm.runInNewContext(script, globals, { filename: task.activityId, timeout, microtaskMode: "afterEvaluate" });
+  const context = vm.createContext(globals, { microtaskMode: "afterEvaluate" });
+  STRING_METHODS.runInContext(context);
+  const result = vm.runInContext(script, context, { filename: task.activityId, timeout });
   if (resultVariable) variables.set(resultVariable, result);
 }

@@ -1,6 +1,7 @@
 // Converts between Camunda 7's typed variables and a script's values.
 import { types } from "node:util";
 import { Variables } from "camunda-external-task-client-js";
+import { classNames, JavaList, JavaSet, parseCollection } from "./collections.mjs";
 
 // The common methods of Spin, in which Camunda 7 gives a Json variable to a script.
 export class JsonNode {
@@ -23,7 +24,8 @@ export class JsonNode {
   }
 
   hasProp(name) { return Object.hasOwn(this.#value ?? {}, name); }
-  elements() { return this.#value.map((item) => new JsonNode(item)); }
+  elements() { return JavaList.from(this.#value, (item) => new JsonNode(item)); }
+  isArray() { return Array.isArray(this.#value); }
   isNull() { return this.#value === null; }
   value() { return this.#value; }
   stringValue() { return this.#require("string"); }
@@ -51,12 +53,16 @@ function fitsNumber(value, type) {
   return typeof value === "number" && (type === "Double" || (Number.isInteger(value) && Math.abs(value) < limit));
 }
 
+function nameClass(value) {
+  if (value instanceof JavaSet) return "java.util.LinkedHashSet";
+  return Array.isArray(value) ? "java.util.ArrayList" : "java.util.LinkedHashMap";
+}
+
 export class TaskVariables {
   #fetched;
   #values = new Map();
   // A script can change a list or an object in place, so its JSON is compared afterwards.
   #jsonWhenRead = new Map();
-  #classes = new Map();
 
   constructor(fetched) {
     this.#fetched = new Map(Object.entries(fetched));
@@ -92,10 +98,7 @@ export class TaskVariables {
     if (value === null) return null;
     if (type === "Date") return new Date(value);
     if (type === "Json") return new JsonNode(JSON.parse(value));
-    if (type !== "Object") return value;
-    const parsed = JSON.parse(value);
-    this.#classes.set(parsed, valueInfo.objectTypeName);
-    return parsed;
+    return type === "Object" ? parseCollection(value, valueInfo.objectTypeName) : value;
   }
 
   #write(changes, name, value, json) {
@@ -109,7 +112,7 @@ export class TaskVariables {
     } else if (value instanceof JsonNode) {
       changes.setTyped(name, { type: "json", value: json });
     } else {
-      const objectTypeName = this.#classes.get(value) ?? (Array.isArray(value) ? "java.util.ArrayList" : "java.util.LinkedHashMap");
+      const objectTypeName = classNames.get(value) ?? nameClass(value);
       changes.setTyped(name, { type: "object", value: json, valueInfo: { objectTypeName, serializationDataFormat: "application/json" } });
     }
   }

@@ -1,9 +1,8 @@
 // Runs the JavaScript tasks of Camunda 7 models. Scripts have all the rights of this process: see README.md.
 import { BasicAuthInterceptor, Client, logger } from "camunda-external-task-client-js";
-import { BpmnError, runScript } from "./script.mjs";
+import { BpmnError, LANGUAGES, runScript } from "./script.mjs";
 import { TaskVariables } from "./variables.mjs";
 
-const LANGUAGES = ["javascript", "js", "ecmascript", "graal.js", "nashorn"];
 const { ZEEBE_REST_ADDRESS: address, ZEEBE_CLIENT_ID: username, ZEEBE_CLIENT_SECRET: password } = process.env;
 const timeout = Number(process.env.SCRIPT_TIMEOUT_MS ?? 5000);
 

@@ -30,6 +30,7 @@ _MEANINGS = {
 _WARNINGS = {
     WarningCode.NEEDS_WORKER: "an outbound connector that the engine does not run",
     WarningCode.NEEDS_RUNTIME: "an inbound connector that the engine does not run",
+    WarningCode.MISSING_IN_WORKER: "a JavaScript task of Camunda 7 that uses what the example worker lacks",
     WarningCode.CONNECTORS_OFF: "a REST connector, inbound webhook or AI agent while the cluster does not run it",
     WarningCode.CONNECTOR_SETTING: "a setting with which such a connector cannot run",
     WarningCode.OTHER_PRODUCT: "settings of Flowable or Activiti, or a file for Camunda 7 that is read as Camunda 8",
@@ -38,8 +39,8 @@ _WARNINGS = {
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.NO_TIME_ZONE: "a Camunda 7 timer or task date that depends on a time zone, until one is chosen",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
-    WarningCode.RUNS_DIFFERENTLY: "an element that may run differently than it does in Camunda 7",
-    WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as a missing cluster variable",
+    WarningCode.RUNS_DIFFERENTLY: "an element that [may run differently](camunda7-differences.md) than in Camunda 7",
+    WarningCode.MISSING_VALUE: "a null, such as that of a missing cluster variable or a name without backticks",
     WarningCode.UNDOES_LATER_WORK: "only in a preview: a file that was made without the latest version",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",

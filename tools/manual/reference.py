@@ -6,6 +6,7 @@ from pathlib import Path
 
 from tools.manual import (
     alerts,
+    camunda7_differences,
     camunda7_routes,
     changelog,
     charts,
@@ -27,6 +28,7 @@ NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
     "alerts.md": alerts.describe_alerts,
     "bpmn.md": engine.describe_elements,
+    "camunda7-differences.md": camunda7_differences.describe_differences,
     "camunda7-routes.md": camunda7_routes.describe_routes,
     "cli.md": client.describe_commands,
     "engine-options.md": engine.describe_options,

@@ -8,6 +8,7 @@ import httpx
 from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port, serving
 
+GRAALJS_SHA256 = "aefe4d54c79070608c4d41e6ff50f4eaf3ca0fd9e68ed89a927270e55e9c2628"
 FILES = Path(__file__).parent / "camunda7_files"
 SHA256 = "67f77d46dd3eb031c47a9717fe1e371538d268151103b5a6d32ed1284e8ae0cf"
 # In UTC, no comparison would show what the zone of the JVM decides.
@@ -53,10 +54,18 @@ def decode_java(client, member):
     return member | {"value": value, "valueInfo": details | {"serializationDataFormat": "application/json"}}
 
 
+def _add_javascript(command):
+    """Few tests need GraalJS, which is large, so it is no part of the program."""
+    program = provide_program("graaljs", FILES.with_name("graaljs_files") / "pom.xml", GRAALJS_SHA256)
+    index = command.index("-cp") + 1
+    return [*command[:index], f"{command[index]}:{program}/lib/*", *command[index + 1 :]]
+
+
 @contextmanager
-def running_camunda7(settings=None):
+def running_camunda7(settings=None, *, has_javascript=False):
     """Yield an HTTP client for /engine-rest of a Camunda 7 that keeps its data in memory."""
-    with reserve_port() as port, serving(build_command(port, settings), port):
+    prepare = _add_javascript if has_javascript else list
+    with reserve_port() as port, serving(prepare(build_command(port, settings)), port):
         url = f"http://127.0.0.1:{port}/engine-rest"
         with httpx.Client(base_url=url, timeout=300, trust_env=False, verify=False) as client:
             # This release has no telemetry reporter, and so no setting for one. Another release must not bring it back.

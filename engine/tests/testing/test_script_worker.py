@@ -1,14 +1,17 @@
 """The example worker runs the JavaScript tasks of Camunda 7 models."""
 
+import json
 import os
 import shutil
 import subprocess
 from xml.sax.saxutils import escape
 
 import pytest
+from flowplane_engine.languages.bpmn.camunda7 import script_needs
 from tests.node.camunda7.client import AS_JSON, CATCH_ERROR, EACH_TYPE, REVIEW, Api, model, new_name, step, typed
 from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
+from tests.servers.camunda7 import running_camunda7
 
 from tests.waiting import wait_until
 
@@ -16,14 +19,32 @@ pytestmark = pytest.mark.servers
 
 EXAMPLE = ROOT.parent / "examples/script_worker"
 GIVEN = EACH_TYPE | {"huge": typed("Long", 2**53 + 1), "never": typed("Date", None)}
+GIVEN |= {
+    "order": typed(
+        "Object", '{"role":"clerk","no":null,"items":[{"id":1}]}', objectTypeName="java.util.LinkedHashMap", **AS_JSON
+    ),
+    "tags": typed("Object", '["x"]', objectTypeName="java.util.LinkedHashSet", **AS_JSON),
+}
+PATH = {"PATH": f"{BIN}:{os.environ['PATH']}"}
 
 
 @pytest.fixture(scope="module")
-def api(flowplane_url, tmp_path_factory):
+def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("worker")
     shutil.copytree(EXAMPLE, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node_modules"))
     (folder / "node_modules").symlink_to(provide_npm_packages(EXAMPLE))
-    environment = {"PATH": f"{BIN}:{os.environ['PATH']}", "ZEEBE_REST_ADDRESS": flowplane_url}
+    return folder
+
+
+@pytest.fixture(scope="module")
+def theirs():
+    with running_camunda7(has_javascript=True) as client, Api(client.base_url.port) as api:
+        yield api
+
+
+@pytest.fixture(scope="module")
+def api(flowplane_url, folder):
+    environment = PATH | {"ZEEBE_REST_ADDRESS": flowplane_url}
     with (
         Api(flowplane_url.rpartition(":")[2], retries=True) as api,
         subprocess.Popen(["node", "worker.mjs"], cwd=folder, env=environment) as worker,
@@ -78,7 +99,10 @@ def test_a_script_throws_a_bpmn_error(api):
     ("script", "message"),
     [
         ("while (true) {}", "timed out"),
-        ('Java.type("java.util.UUID")', "Java is not defined"),
+        ('Java.type("java.util.UUID")', "no class java.util.UUID"),
+        ("java.lang.System.getenv()", "no class java.lang"),
+        ("names.get(2)", "no index 2"),
+        ('order.keySet().remove("role")', "TypeError"),
         ("execution.tenantId", "no execution.tenantId"),
         ('String(execution.getVariable("huge"))', "not exact"),
         ("String(huge)", "not exact"),
@@ -91,3 +115,113 @@ def test_a_script_that_fails_gets_an_incident_and_sets_nothing(api, script, mess
     outcome, changed = run(api, f'execution.setVariable("early", 1); {script}')
     assert message in outcome
     assert changed == {}
+
+
+# Each is the body of a function. Its result and its changes of the variables are compared.
+SAME_SCRIPTS = [
+    'return [order.get("role"), order.get("other"), order.get("toString"), order.get("items").get(0).get("id")]',
+    'return [order["role"], order.role, names[1], names.length]',
+    'return [order.size(), order.isEmpty(), order.containsKey("no"), order.containsValue("clerk"), order]',
+    'return [order.getOrDefault("no", 1), order.getOrDefault("other", 1), order.keySet(), order.values().size()]',
+    'return [order.put("role", "boss"), order.put("new", 2), order.putIfAbsent("no", 3), order.putIfAbsent("new", 4)]',
+    'return [order.remove("role", "boss"), order.remove("role"), order.remove("other")]',
+    'var all = []; order.forEach(function (key, value) { all.push(key + ":" + value) }); order.clear(); return all',
+    "var entry = order.entrySet().iterator().next(); return [entry.getKey(), entry.getValue(), entry.setValue(1)]",
+    'return [names.size(), names.isEmpty(), names.contains("b"), names.indexOf("b"), names.lastIndexOf("c"), names]',
+    (
+        'names.add(0, "z"); '
+        'return [names.add("c"), names.set(1, "y"), names.remove(0), names.remove("c"), names.remove("q")]'
+    ),
+    (
+        "return [names.addAll(tags), names.addAll(1, tags), names.containsAll(tags), names.subList(1, 3), "
+        "names.toArray()[0]]"
+    ),
+    (
+        "names.addAll(tags); "
+        'return [names.removeIf(function (it) { return it == "a" }), names.retainAll(tags), tags.removeAll(names)]'
+    ),
+    'var it = names.iterator(); while (it.hasNext()) { if (it.next() == "a") it.remove() } return [names]',
+    (
+        "var all = []; for (var it of names) all.push(it); names.forEach(function (it) { all.push(it) }); "
+        "names.clear(); return all"
+    ),
+    'return [tags.add("x"), tags.add("y"), tags.size(), tags.remove("x"), tags.contains("y")]',
+    (
+        'var copy = new java.util.ArrayList(names); execution.setVariable("copy", copy); '
+        "return [copy.equals(names), copy.equals(tags)]"
+    ),
+    (
+        'var Map = Java.type("java.util.HashMap"); var item = new Map(); item.put("id", 1); '
+        'return [order.get("items").contains(item)]'
+    ),
+    (
+        'var copy = new java.util.LinkedHashMap(); copy.putAll(order); execution.setVariable("copy", copy); '
+        "return [copy.equals(order)]"
+    ),
+    (
+        'var items = tree.prop("a").elements(); '
+        'return [items.size(), items.get(1).numberValue(), tree.prop("a").isArray()]'
+    ),
+]
+
+
+def list_values(api, script):
+    outcome, changed = run(api, f"(function () {{ {script} }})().map(String).join('|')")
+    # Camunda 7 also writes the collections that a script has only read, with their items' classes.
+    before = {name: it["value"] for name, it in GIVEN.items()}
+    return outcome, {name: it["value"] for name, it in changed.items() if it["value"] != before.get(name)}
+
+
+@pytest.mark.parametrize("script", SAME_SCRIPTS)
+def test_a_script_has_the_same_result_as_in_camunda_7_and_no_warning(api, theirs, script):
+    assert list_values(api, script) == list_values(theirs, script)
+    assert script_needs.list_needs(script) == []
+
+
+def test_a_string_has_the_methods_of_java_that_nashorn_gave_it(api):
+    script = 'return ["a".equals("a"), "a".equalsIgnoreCase("A"), "ab".contains("c"), "".isEmpty()]'
+
+    assert list_values(api, script) == ("review", {"result": "true|true|false|true"})
+
+
+LIST_NAMES = """
+    import vm from "node:vm";
+    import { JavaList, JavaMap, JavaSet, MapEntry } from "./collections.mjs";
+    import { CLASSES, LANGUAGES, runScript } from "./script.mjs";
+    import { JsonNode, TaskVariables } from "./variables.mjs";
+
+    function evaluate(script) {
+      const variables = new TaskVariables({});
+      runScript({ activityId: "a", extensionProperties: { script, resultVariable: "it" } }, variables, 5000);
+      return variables.get("it");
+    }
+    const listMethods = (owner) => Object.entries(Object.getOwnPropertyDescriptors(owner))
+      .filter(([name, it]) => typeof it.value === "function" && name !== "constructor").map(([name]) => name);
+    const plain = vm.runInNewContext("globalThis");
+    const added = (own, usual) => listMethods(own).filter((name) => !(name in usual));
+    const types = [JavaList, Object.getPrototypeOf(JavaList), JavaSet, JavaMap, MapEntry, JsonNode];
+    const standard = [Object, Function, Array, String, Number, Date, RegExp, Map, Math, JSON, console];
+    console.log(JSON.stringify({
+      LANGUAGES,
+      CLASSES: Object.keys(CLASSES),
+      EXECUTION: evaluate("Object.keys(execution)"),
+      FUNCTIONS: evaluate("Object.keys(globalThis).filter((name) => typeof globalThis[name] === 'function')"),
+      METHODS: [
+        ...[...types.map((type) => type.prototype), new JavaList().iterator()].flatMap(listMethods),
+        ...added(evaluate("String.prototype"), String.prototype),
+      ],
+      JAVASCRIPT_FUNCTIONS: listMethods(plain),
+      JAVASCRIPT_METHODS: standard.flatMap((it) => [it, it.prototype ?? {}]).flatMap(listMethods),
+    }));
+"""
+
+
+def test_the_report_knows_the_same_names_as_the_worker(folder):
+    command = ["node", "--input-type=module", "--eval", LIST_NAMES]
+
+    names = json.loads(subprocess.check_output(command, cwd=folder, env=PATH))
+
+    for kind in ("LANGUAGES", "CLASSES", "EXECUTION", "FUNCTIONS", "METHODS"):
+        assert getattr(script_needs, kind) == set(names[kind])
+    for kind in ("JAVASCRIPT_FUNCTIONS", "JAVASCRIPT_METHODS"):
+        assert getattr(script_needs, kind) - set(names[kind]) == set()

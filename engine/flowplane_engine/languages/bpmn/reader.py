@@ -132,6 +132,7 @@ def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
 
 def _read(source: Source, xml: XmlElement, process: Process) -> Draft:
     draft = Draft(source, process, xml)
+    source.juel_by_id.clear()
     read_process(draft)
     connect_elements(draft)
     if source.is_camunda7:

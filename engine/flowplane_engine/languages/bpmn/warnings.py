@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -20,6 +21,7 @@ class WarningCode(StrEnum):
 
     NEEDS_WORKER = "NEEDS_WORKER"
     NEEDS_RUNTIME = "NEEDS_RUNTIME"
+    MISSING_IN_WORKER = "MISSING_IN_WORKER"
     CONNECTORS_OFF = "CONNECTORS_OFF"
     CONNECTOR_SETTING = "CONNECTOR_SETTING"
     OTHER_PRODUCT = "OTHER_PRODUCT"
@@ -47,6 +49,8 @@ class ModelWarning(NamedTuple):
     message: str
 
 
+# These show late or never, whereas a missing worker shows at once. So the others must not crowd them out.
+_DECISIVE: Final = (WarningCode.RUNS_DIFFERENTLY, WarningCode.NO_TIME_ZONE, WarningCode.MISSING_IN_WORKER)
 MORE_WARNINGS: Final = ModelWarning("", WarningCode.MORE_WARNINGS, "There are more warnings than can be listed.")
 
 
@@ -63,6 +67,7 @@ class Warnings:
 
     def __init__(self) -> None:
         self._found: dict[ModelWarning, None] = {}
+        self._counts: Counter[bool] = Counter()
 
     def add(self, xml: XmlElement, code: WarningCode, text: str) -> None:
         """Record a warning about a BPMN element. `text` follows its name: "needs a worker"."""
@@ -71,9 +76,17 @@ class Warnings:
     def add_message(self, element_id: str, code: WarningCode, message: str) -> None:
         """Record a warning that is a whole sentence."""
         warning = ModelWarning(shorten(element_id, _MAX_LENGTH), code, shorten(message, _MAX_LENGTH))
-        self._found[warning if len(self._found) < MAX_WARNINGS else MORE_WARNINGS] = None
+        is_decisive = code in _DECISIVE
+        if warning not in self._found and self._counts[is_decisive] <= MAX_WARNINGS:
+            self._counts[is_decisive] += 1
+            self._found[warning] = None
 
     def take(self) -> list[ModelWarning]:
         """Return the warnings, and begin a new list."""
-        found, self._found = self._found, {}
-        return list(found)
+        found = list(self._found)
+        self._found.clear()
+        self._counts.clear()
+        if len(found) <= MAX_WARNINGS:
+            return found
+        found.sort(key=lambda it: it.code not in _DECISIVE)
+        return [*found[:MAX_WARNINGS], MORE_WARNINGS]

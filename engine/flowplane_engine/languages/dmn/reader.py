@@ -19,6 +19,8 @@ from flowplane_engine.languages.bpmn.missing_values import list_missing_names
 from flowplane_engine.languages.bpmn.problems import Problems, name_kind, quote_name, shorten
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode, Warnings
 from flowplane_engine.languages.dmn.camunda7_cells import JuelFormula
+from flowplane_engine.languages.dmn.declared_names import DeclaredNames
+from flowplane_engine.languages.dmn.differences import list_differences
 from flowplane_engine.languages.dmn.logic_reader import (
     BOXES,
     RANKING_POLICIES,
@@ -132,7 +134,8 @@ class _Reader:
             if count > 1 or not decision_id:
                 self._problems.add_message(f"Each decision needs an id of its own, and {count} have {decision_id!r}.")
         self._connect(elements)
-        file.warnings = _find_ignored(self._root, file.is_camunda7)
+        if self._is_new:
+            file.warnings = _find_warnings(self._root, file.is_camunda7)
         return file
 
     def _reader_for(self, element_id: str, kind: str = "decision") -> LogicReader:
@@ -213,11 +216,12 @@ def _list_required(decision: XmlElement) -> list[str]:
     return [document.attribute(it, "href") for it in decision.iterfind("{*}informationRequirement/{*}requiredDecision")]
 
 
-def _find_ignored(root: XmlElement, is_camunda7: bool) -> list[ModelWarning]:
+def _find_warnings(root: XmlElement, is_camunda7: bool) -> list[ModelWarning]:
     warnings = Warnings()
     if not is_camunda7 and is_made_for_camunda7(root):
         warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
     known_words = list_known_words(root)
+    declared = DeclaredNames(root, is_camunda7=is_camunda7)
 
     def warn(element: XmlElement, text: str, code: WarningCode = WarningCode.IGNORED_SETTING) -> None:
         element_id, kind = document.attribute(element, "id"), name_kind(element.tag.rpartition("}")[2])
@@ -230,10 +234,15 @@ def _find_ignored(root: XmlElement, is_camunda7: bool) -> list[ModelWarning]:
     for owner in children_of(root, "decision", "businessKnowledgeModel"):
         if is_camunda7 and read_setting(owner, "historyTimeToLive"):
             warn(owner, "uses historyTimeToLive without effect: the cluster's retention applies")
+        if is_camunda7:
+            for code, text in list_differences(owner):
+                warn(owner, text, code)
         for expression in owner.iter("{*}text"):
             if not expression.getparent().tag.endswith("annotationEntry"):
                 for text in list_missing_names(document.text(expression)):
                     warn(owner, text, WarningCode.MISSING_VALUE)
+        for text in declared.list_misread(owner):
+            warn(owner, text, WarningCode.MISSING_VALUE)
         for table in owner.iter("{*}decisionTable"):
             for text in list_unquoted(table, known_words):
                 warn(owner, text, WarningCode.MISSING_VALUE)

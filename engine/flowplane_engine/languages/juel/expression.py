@@ -80,6 +80,11 @@ class JuelExpression(Expression):
         elif self._tree.kind is Kind.NAME:
             self.variable = self._tree.value
 
+    @property
+    def tree(self) -> Node:
+        """Its syntax. A constant, or a text that cannot be read, is one literal."""
+        return self._tree
+
     def evaluate(self, context: Context, *expected: str) -> Any:
         """Return the value as FEEL has it. It must have one of the given types of FEEL, if any are given."""
         value = self._evaluate(context, to_feel)

@@ -128,7 +128,9 @@ def test_settings_without_effect_get_one_warning_for_each_reason():
 
 
 def test_a_name_that_may_be_a_bean_gets_one_warning():
-    first = external("a", parameters({"url": "${settings.url}", "id": "${execution.id}"}, {"order": "${plain}"}))
+    first = external(
+        "a", parameters({"url": "${settings.url}", "id": "${execution.businessKey}"}, {"order": "${plain}"})
+    )
     second = external("b", parameters({"port": "${settings.get('port')}", "total": "${order.total}"}))
     (warning,) = Camunda7(line(first, second)).deployed[0].warnings
     assert warning[:2] == ("a", "POSSIBLE_BEAN")

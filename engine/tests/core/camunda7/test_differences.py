@@ -1,64 +1,87 @@
 """A deployment names each element that may run differently than in Camunda 7."""
 
+import re
+
 import pytest
+from flowplane_engine.languages.camunda7_differences import Difference, Unwarned, Warned
 from tests.core.camunda7.build import (
     Camunda7,
     chain,
     compensate,
+    decisions,
     external,
     line,
     listener,
+    literal,
     node,
+    parameters,
     repeat,
     subprocess,
+    table,
     tag,
     undo_with,
 )
+from tests.core.camunda7.differences import CONDITION, ERROR, EXAMPLES, UNDO, handle, timer, trip, with_input
 
-CONDITION = tag("conditionalEventDefinition", tag("condition", "${late}"))
-ERROR = tag("errorEventDefinition")
 ONE_ERROR = tag("errorEventDefinition", errorRef="error")
-UNDO = external("undo")
+ROWS = [row for section in Difference.__subclasses__() for row in section]
 
 
-def trip(*settings, handler=UNDO):
-    return subprocess("it", external("book"), beside=undo_with("book", handler), settings=settings)
+@pytest.mark.parametrize("row", [it for it in ROWS if isinstance(it.value, Warned)], ids=str)
+def test_a_difference_that_a_model_reveals_gets_its_warning_at_the_element(row):
+    template = re.sub(r"\\{\w+\\}", ".+", re.escape(row.value.warning))
+    assert EXAMPLES[row]
+    for file in EXAMPLES[row]:
+        (warning,) = [it for it in Camunda7(file).deployed[0].warnings if it.code == row.value.code]
+
+        assert warning.element_id == "it"
+        assert re.fullmatch(rf"The [\w -]+ 'it' {template}\.", warning.message)
 
 
-def handle(definition, event_id, interrupts):
-    start = node("startEvent", event_id, definition, isInterrupting=interrupts)
-    return node("subProcess", "handler", start, triggeredByEvent="true")
+def test_a_difference_without_a_warning_says_why():
+    unwarned = [it for it in ROWS if not isinstance(it.value, Warned)]
+
+    assert [it for it in unwarned if not (isinstance(it.value, Unwarned) and it.value.reason)] == []
+    assert EXAMPLES.keys().isdisjoint(unwarned)
 
 
-MODELS = {
-    "reads its collection once": line(external("it", repeat(True))),
-    "changes its value": line(
-        external("a"), beside=node("boundaryEvent", "it", CONDITION, attachedToRef="a", cancelActivity="false")
+ALIKE = {
+    "an error's own code": line(external("a"), beside=node("boundaryEvent", "b", ONE_ERROR, attachedToRef="a")),
+    "the id of the instance": with_input("${execution.processInstanceId} ${order.id} ${order.executionId}"),
+    "a task's own variable": line(
+        node("userTask", "it", listener("create", "task.setVariableLocal('a', 1)", "task"), repeat(False))
     ),
-    "the same value repeats it": line(beside=handle(CONDITION, "it", "false")),
-    "still waits for 'late'": line(
-        subprocess("it", beside=handle(ERROR, "failed", "true")),
-        beside=node("boundaryEvent", "late", CONDITION, attachedToRef="it"),
+    "a list of texts": with_input(tag("c:list", tag("c:value", "a"), tag("c:value", "No. ${number}"))),
+    "a local input": line(
+        node(
+            "callActivity",
+            "it",
+            parameters({"a": "1"}),
+            tag("c:in", sourceExpression="${a}", target="b", local="true"),
+            calledElement="process",
+        )
     ),
-    "at its very start": line(
-        subprocess("it", settings=[listener("end", "1")], beside=handle(CONDITION, "on", "true"))
-    ),
-    "its own item": line(trip(repeat(False))),
-    "twice": line(trip(), beside=undo_with("it", subprocess("cancel"))),
-    "An import keeps the numbers": line(
-        node("callActivity", "it", calledElement="p", c_calledElementBinding="version", c_calledElementVersion="2")
-    ),
-    "computes its form once": line(node("userTask", "it", c_formKey="app:${page}")),
-    "wait forever": line(trip(), beside=node("boundaryEvent", "failed", ERROR, attachedToRef="it")),
+    "a cycle without a last date": timer("R/2030-01-01T00:00:00Z/PT1H"),
+    "a date in numbers": with_input("${dateTime().toString(&quot;yyyy-MM-dd 'END'&quot;).length()}"),
+    "a part of a text": with_input("${name.split(',')[0]}"),
+    "an output of another type": decisions(table("it", "a", {"b": "integer"}, [["", "1"]])),
+    "a comparison of times": decisions(literal("it", "late", 'date("2030-01-01") < today()')),
 }
 
 
-@pytest.mark.parametrize("text", MODELS)
-def test_a_difference_gets_a_warning(text):
-    (warning,) = Camunda7(MODELS[text]).deployed[0].warnings
+@pytest.mark.parametrize("case", ALIKE)
+def test_a_similar_model_that_runs_alike_gets_none(case):
+    warnings = Camunda7(ALIKE[case]).deployed[0].warnings
 
-    assert warning[:2] == ("it", "RUNS_DIFFERENTLY")
-    assert text in warning.message
+    assert [it for it in warnings if it.code == "RUNS_DIFFERENTLY"] == []
+
+
+def test_other_warnings_do_not_crowd_out_a_difference():
+    delegates = [node("serviceTask", f"step{n}", c_class="a.Step") for n in range(120)]
+
+    warnings = Camunda7(line(*delegates, external("it", repeat(True)))).deployed[0].warnings
+
+    assert (len(warnings), warnings[0].element_id, warnings[-1].code) == (101, "it", "MORE_WARNINGS")
 
 
 @pytest.mark.parametrize(("number", "count"), [("2", 0), ("${wanted}", 1)])

@@ -1,7 +1,7 @@
 """A deployment warns about values that a model expects from the platform, and will not get."""
 
 import pytest
-from flowplane_engine.languages.dmn.reader import restore_file
+from flowplane_engine.core.tables.files import read_models
 from tests.languages.bpmn import build as b
 from tests.languages.dmn.build import decision, decisions, literal, table
 from tests.view.connectors.parts import rest_task, webhook
@@ -70,5 +70,5 @@ def test_similar_texts_get_no_warning(path):
 
 @pytest.mark.parametrize("logic", [literal(LIMIT), table(["total"], ["a"], [f"> {LIMIT}", "1"])])
 def test_a_decision_gets_the_warning_too(logic):
-    (warning,) = restore_file(decisions(decision("it", logic))).warnings
+    (warning,) = read_models("it.dmn", decisions(decision("it", logic)))[0].warnings
     assert warning[:2] == ("it", "MISSING_VALUE")

@@ -18,6 +18,7 @@ from flowplane_engine.languages.bpmn.camunda7.expressions import (
 )
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
+from flowplane_engine.languages.bpmn.camunda7.script_needs import LANGUAGES, list_needs
 from flowplane_engine.languages.bpmn.camunda7_settings import ErrorDefinition
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, parse_version, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
@@ -147,10 +148,21 @@ class ActivityReader:
             if name := _read_result_name(xml):
                 headers["resultVariable"] = name
             self._add_job(Expression(f"script:{language}"), headers)
-            self._warn_of_worker("has a script", f"script:{language}")
+            self._warn_of_script(language, script)
 
-    def _warn_of_worker(self, cause: str, topic: str) -> None:
-        text = f"{cause}, which the engine does not run: run a worker for the topic {shorten(topic, 200)!r}"
+    def _warn_of_script(self, language: str, script: str) -> None:
+        if language not in LANGUAGES:
+            self._warn_of_worker("has a script", f"script:{language}", ". The example worker runs only JavaScript")
+            return
+        self._warn_of_worker("has a script", f"script:{language}")
+        if needs := list_needs(script):
+            text = f"has a script that uses {shorten(', '.join(needs), 230)}, which the example worker lacks"
+            self._source.warnings.add(
+                self._xml, WarningCode.MISSING_IN_WORKER, f"{text}: change the script or the worker"
+            )
+
+    def _warn_of_worker(self, cause: str, topic: str, remark: str = "") -> None:
+        text = f"{cause}, which the engine does not run: run a worker for the topic {shorten(topic, 200)!r}{remark}"
         self._source.warnings.add(self._xml, WarningCode.NEEDS_WORKER, text)
 
     def _add_job(self, topic: Expression, headers: dict[str, str]) -> Job:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
 from flowplane_engine.languages.bpmn.graph import EventType, TimerKind
 from flowplane_engine.languages.bpmn.times import depends_on_zone
-from flowplane_engine.languages.bpmn.warnings import WarningCode
+from flowplane_engine.languages.camunda7_differences import Events
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,11 +23,7 @@ def warn_of_missing_zone(draft: Draft) -> None:
     """Check the complete graph of a process. `drop_provided` takes these warnings back."""
     for element, xml in draft.origins.items():
         for noun in _list_dependent(element):
-            text = (
-                f"reads its {noun} in UTC, but Camunda 7 uses the zone of its JVM: "
-                "choose the cluster's time zone, also if it is UTC"
-            )
-            draft.source.warnings.add(xml, WarningCode.NO_TIME_ZONE, text)
+            draft.source.warnings.add(xml, *Events.TIME_ZONE.describe(noun=noun))
 
 
 def _list_dependent(element: Element) -> Iterator[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.cron import has_ambiguous_weekday, is_cron
+from flowplane_engine.languages.bpmn.cron import is_cron
 from flowplane_engine.languages.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.languages.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.languages.bpmn.reading.activities import read_job_task
@@ -227,9 +227,6 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
             source.recent_feature = "Cycles with a time zone and further spellings of timers"
         if has_end(text) or (kind is not TimerKind.CYCLE and is_interval(text)):
             source.newest_feature = "Timers with such intervals"
-        if source.is_camunda7 and has_ambiguous_weekday(text):
-            warning = "counts weekdays from Monday as 1, as Camunda 7.24 does, but Quartz begins on Sunday: write names"
-            source.warnings.add(xml, WarningCode.NOT_PORTABLE, f"{warning} such as MON")
         if warning := describe_ignored_zone(text):
             source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
     return EventDefinition(EventType.TIMER, NOTHING, NOTHING, timer, kind)

@@ -45,6 +45,8 @@ class Source:
         self.latest_feature = ""
         # The `objects` of that process's JUEL, each with the first element that uses it.
         self.juel_objects: dict[str, XmlElement] = {}
+        # The JUEL of that process's elements and flows, by their ids.
+        self.juel_by_id: dict[str, list[JuelExpression]] = {}
         self.processes = list(document.children(root, "process"))
         # Messages, signals, errors and similar definitions are siblings of the processes that use them.
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
@@ -94,6 +96,8 @@ class Source:
             self.problems.add(owner, f"has {purpose} of over {MAX_EXPRESSION_LENGTH:,} characters: shorten it")
             text = "${null}"
         expression = JuelExpression(text, task_object=task_object, can_write=can_write, unsupported=UNSUPPORTED_JUEL)
+        if not expression.is_constant:
+            self.juel_by_id.setdefault(document.attribute(owner, "id"), []).append(expression)
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
         else:

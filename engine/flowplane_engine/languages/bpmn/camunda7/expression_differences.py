@@ -1,0 +1,132 @@
+"""Finds what the JUEL of an element does with variables, and where it has another result than in Camunda 7."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.languages.bpmn.problems import shorten
+from flowplane_engine.languages.camunda7_differences import Expressions, Variables
+from flowplane_engine.languages.juel import JuelExpression
+from flowplane_engine.languages.juel.syntax import Kind
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Value
+    from flowplane_engine.languages.camunda7_differences import Finding
+    from flowplane_engine.languages.juel.syntax import Node
+
+_VARIABLE_METHOD: Final = re.compile(r"(get|has|set|remove)Variable(Local)?(?:Typed)?")
+_DATE_TIME_METHOD: Final = re.compile(r"dateTime|(?:plus|minus|with)[A-Z]\w+")
+_LIST_METHODS: Final = ("split", "keySet", "values", "elements", "elementList")
+_PATTERN_METHODS: Final = ("matches", "replaceAll", "replaceFirst", "split")
+_QUOTED: Final = re.compile(r"'[^']*'")
+_NAME_IN_DATE: Final = re.compile(r"MMM|E")
+
+
+class VariableCall(NamedTuple):
+    """A call such as `execution.setVariable('name', 1)`. `name` is "" if it is computed."""
+
+    name: str
+    writes: bool
+    is_local: bool
+
+    @property
+    def label(self) -> str:
+        """What a sentence calls the variable."""
+        return repr(shorten(self.name)) if self.name else "with a computed name"
+
+
+def list_variable_calls(expressions: Iterable[JuelExpression]) -> Iterator[VariableCall]:
+    """Yield the calls for variables, without those for the local variables of a user task itself."""
+    for node in _walk(expressions):
+        found = _VARIABLE_METHOD.fullmatch(node.value) if node.kind is Kind.METHOD else None
+        if found is None or len(node.parts) == 1:
+            continue
+        owner, name = node.parts[:2]
+        is_local = bool(found[2])
+        if not (is_local and _is_name(owner, "task")):
+            text = str(name.value) if name.kind is Kind.LITERAL else ""
+            yield VariableCall(text, found[1] in ("set", "remove"), is_local)
+
+
+def reads_clock(expression: JuelExpression) -> bool:
+    """Return whether its value can change although no variable does."""
+    return any(it.kind is Kind.FUNCTION and it.value in ("now", "dateTime") for it in _walk([expression]))
+
+
+def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]:
+    """Check all expressions of an element or a flow."""
+    for node in _walk(expressions):
+        if _reads_execution_id(node):
+            yield Variables.EXECUTION_ID.describe()
+        if node.kind is not Kind.METHOD or len(node.parts) == 1 or node.parts[1].kind is not Kind.LITERAL:
+            continue
+        argument = node.parts[1].value
+        if not isinstance(argument, str):
+            # `indexOf` with a number is also how a list is searched.
+            if node.value in ("lastIndexOf", "replace"):
+                yield Expressions.CHARACTER_NUMBER.describe(method=node.value)
+        elif node.value == "toString" and _NAME_IN_DATE.search(_QUOTED.sub("", argument)):
+            yield Expressions.LANGUAGE.describe(pattern=repr(shorten(argument)))
+        elif node.value in _PATTERN_METHODS and "p{java" in argument:
+            yield Expressions.JAVA_PATTERN.describe(pattern=repr(shorten(argument)))
+
+
+def describe_stored_values(settings: Settings, expressions: list[JuelExpression]) -> Iterator[Finding]:
+    """Check the values that an element puts into variables."""
+    values: list[Value | str] = [it.source for it in (*settings.passed, *settings.returned)]
+    if settings.result_name:
+        values.append(settings.expression)
+    for name, value in (*settings.inputs, *settings.outputs):
+        values.append(value)
+        if isinstance(value, list | tuple) and _has_typed_item(value):
+            yield Variables.PLAIN_COLLECTION.describe(name=repr(shorten(name)))
+    stored = [it.tree for it in values if isinstance(it, JuelExpression)]
+    for node in _walk(expressions):
+        if node.kind is Kind.METHOD and node.value in ("setVariable", "setVariableLocal"):
+            stored.append(node.parts[-1])
+    for node in stored:
+        if node.kind is Kind.METHOD and node.value in _LIST_METHODS:
+            yield Expressions.CLASS_OF_RESULT.describe(method=node.value, stored="a list")
+        elif node.kind in (Kind.METHOD, Kind.FUNCTION) and _DATE_TIME_METHOD.fullmatch(node.value):
+            yield Expressions.CLASS_OF_RESULT.describe(method=node.value, stored="a Date")
+
+
+def _has_typed_item(value: Value) -> bool:
+    if isinstance(value, list):
+        return any(map(_has_typed_item, value))
+    if isinstance(value, tuple):
+        return any(_has_typed_item(item) for _, item in value)
+    if value is None or value.tree.kind is Kind.TEMPLATE:
+        return False
+    return value.tree.kind is not Kind.LITERAL or not isinstance(value.tree.value, str | bool | None)
+
+
+def _reads_execution_id(node: Node) -> bool:
+    member = _name_member(node)
+    if member in ("executionId", "getExecutionId"):
+        return _is_name(node.parts[0], "task") or _is_name(node.parts[0], "externalTask")
+    if member not in ("id", "getId"):
+        return False
+    owner = node.parts[0]
+    is_of_task = _name_member(owner) in ("execution", "getExecution") and _is_name(owner.parts[0], "task")
+    return is_of_task or _is_name(owner, "execution")
+
+
+def _name_member(node: Node) -> str:
+    if node.kind is Kind.PROPERTY and node.parts[1].kind is Kind.LITERAL:
+        return str(node.parts[1].value)
+    return str(node.value) if node.kind is Kind.METHOD else ""
+
+
+def _is_name(node: Node, name: str) -> bool:
+    return node.kind is Kind.NAME and node.value == name
+
+
+def _walk(expressions: Iterable[JuelExpression]) -> Iterator[Node]:
+    waiting = [it.tree for it in expressions]
+    for node in waiting:
+        yield node
+        waiting.extend(node.parts)

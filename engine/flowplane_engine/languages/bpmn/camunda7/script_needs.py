@@ -1,0 +1,116 @@
+"""Finds what a JavaScript task uses that the example worker, `examples/script_worker`, lacks.
+
+It reads names and not types, and names whatever it does not know. A test holds these lists equal to the worker.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+LANGUAGES: Final = frozenset({"javascript", "js", "ecmascript", "graal.js", "nashorn"})
+
+
+def _split(text: str) -> frozenset[str]:
+    return frozenset(text.split())
+
+
+EXECUTION: Final = _split("""
+    getVariable hasVariable setVariable
+    id getId processInstanceId getProcessInstanceId processDefinitionId getProcessDefinitionId
+    businessKey getBusinessKey processBusinessKey getProcessBusinessKey currentActivityId getCurrentActivityId
+""")
+CLASSES: Final = _split("""
+    java.util.ArrayList java.util.LinkedList java.util.HashSet java.util.LinkedHashSet
+    java.util.HashMap java.util.LinkedHashMap
+    org.camunda.bpm.engine.delegate.BpmnError org.operaton.bpm.engine.delegate.BpmnError
+    org.cibseven.bpm.engine.delegate.BpmnError
+""")
+# Those of Java's collections and strings, and of Spin.
+METHODS: Final = _split("""
+    add addAll clear contains containsAll equals get indexOf isEmpty iterator lastIndexOf remove removeAll removeIf
+    retainAll set size subList toArray toString hasNext next
+    containsKey containsValue entrySet forEach getOrDefault keySet put putAll putIfAbsent values
+    getKey getValue setValue equalsIgnoreCase
+    prop hasProp elements isArray isNull value stringValue numberValue boolValue toJSON
+""")
+FUNCTIONS: Final = _split("S print")
+JAVASCRIPT_FUNCTIONS: Final = _split("""
+    Array BigInt Boolean Date Error Function Map Number Object RangeError RegExp Set String Symbol TypeError
+    decodeURI decodeURIComponent encodeURI encodeURIComponent escape eval isFinite isNaN parseFloat parseInt unescape
+""")
+JAVASCRIPT_METHODS: Final = _split("""
+    apply assign bind call create defineProperty entries freeze fromEntries getOwnPropertyNames hasOwnProperty keys
+    valueOf at concat every fill filter find findIndex flat flatMap from includes join map of pop push reduce
+    reduceRight reverse shift slice some sort splice unshift delete has parse stringify exec test
+    charAt charCodeAt codePointAt endsWith fromCharCode localeCompare match matchAll normalize padEnd padStart repeat
+    replace replaceAll search split startsWith substr substring toLocaleLowerCase toLocaleUpperCase toLowerCase
+    toUpperCase trim trimEnd trimStart
+    isFinite isInteger isNaN parseFloat parseInt toExponential toFixed toLocaleString toPrecision
+    abs ceil cos exp floor log log10 max min pow random round sign sin sqrt tan trunc
+    UTC now getDate getDay getFullYear getHours getMilliseconds getMinutes getMonth getSeconds getTime getTimezoneOffset
+    getUTCDate getUTCDay getUTCFullYear getUTCHours getUTCMinutes getUTCMonth getUTCSeconds
+    setDate setFullYear setHours setMilliseconds setMinutes setMonth setSeconds setTime
+    setUTCDate setUTCFullYear setUTCHours setUTCMinutes setUTCMonth setUTCSeconds
+    toDateString toISOString toLocaleDateString toLocaleTimeString toTimeString toUTCString debug error info warn
+""")
+_KEYWORDS: Final = _split("""
+    async await case catch delete do else for function if in instanceof of return super switch throw typeof void while
+    with yield
+""")
+# Each alternative consumes what it begins, so the time is linear even for a literal that never ends.
+_NO_CODE: Final = re.compile(
+    r"""//[^\n]* | /\*.*?(?:\*/|\Z) | "(?:[^"\\\n]|\\.)*+"? | '(?:[^'\\\n]|\\.)*+'?
+    | (?P<template>`(?:[^`\\]|\\.)*+`?)
+    | (?P<before>[(,=:!&|?]\s*+)/(?![/*])(?:[^/\\\n]|\\.)*+/?""",
+    re.DOTALL | re.VERBOSE,
+)
+_SUBSTITUTION: Final = re.compile(r"\$\{([^}]*+)")
+_CLASS_NAME: Final = re.compile(r"""["']([\w$.\[\]]++)["']""")
+_NAME: Final = r"(?<![\w$])[A-Za-z_$][\w$]*+"
+_JAVA_TYPE: Final = re.compile(r"(?<![\w$.])Java\.type\s*+\(\s*+'([^']++)'\s*+\)")
+_TEXT: Final = re.compile(r"'[^']*+'")
+_PACKAGE: Final = re.compile(r"(?<![\w$.])(?:Java|Packages|java|javax|jakarta|org|com)(?:\.[\w$]++)++")
+_EXECUTION_MEMBER: Final = re.compile(rf"(?<![\w$.])execution\s*+\??\.\s*+({_NAME})")
+_CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
+# A function, a class, a variable or a property that the script defines.
+_DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
+_PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
+
+
+def list_needs(script: str) -> list[str]:
+    """Return the members of `execution`, the Java classes, and the methods and functions that the worker lacks."""
+    code = " ".join(_NO_CODE.sub(_keep_code, script).split())
+    defined = _list_defined(code)
+    needs = [name for name in _JAVA_TYPE.findall(code) if name not in CLASSES]
+    code = _TEXT.sub("0", _JAVA_TYPE.sub("0", code))
+    paths = dict.fromkeys(it for it in _PACKAGE.findall(code) if it.partition(".")[0] not in defined)
+    needs += [path for path in paths if path not in CLASSES]
+    needs += [f"execution.{name}" for name in _EXECUTION_MEMBER.findall(code) if name not in EXECUTION]
+    code = _PACKAGE.sub(lambda it: "0" if it[0] in paths else it[0], code)
+    code = _EXECUTION_MEMBER.sub("0", code)
+    known_methods = METHODS | JAVASCRIPT_METHODS | defined
+    known_functions = FUNCTIONS | JAVASCRIPT_FUNCTIONS | _KEYWORDS | defined
+    for dot, name in _CALL.findall(code):
+        if name not in (known_methods if dot else known_functions):
+            needs.append(f"{name}()")
+    return list(dict.fromkeys(needs))
+
+
+def _keep_code(found: re.Match[str]) -> str:
+    """Blank a comment or a literal, except for the expressions in a template, and a text that may name a class."""
+    if found["template"]:
+        return f"[{', '.join(_SUBSTITUTION.findall(found[0]))}]"
+    if found["before"]:
+        return f"{found['before']}0"
+    if name := _CLASS_NAME.fullmatch(found[0]):
+        return f"'{name[1]}'"
+    return " " if found[0].startswith("/") else "''"
+
+
+def _list_defined(code: str) -> set[str]:
+    defined = {declared or assigned for declared, assigned in _DEFINITION.findall(code)}
+    for name, parameters in _PARAMETERS.findall(code):
+        if name == "function" or name not in _KEYWORDS:
+            defined.update((name, *parameters.replace(",", " ").split()))
+    return defined

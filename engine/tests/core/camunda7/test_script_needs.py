@@ -1,0 +1,69 @@
+"""A script task's warning names what its script needs beyond the example worker."""
+
+import time
+from xml.sax.saxutils import escape
+
+import pytest
+from flowplane_engine.languages.bpmn.camunda7.script_needs import list_needs
+from tests.core.camunda7.build import Camunda7, line, node, tag
+
+
+def list_warnings(script, language="JavaScript"):
+    task = node("scriptTask", "it", tag("script", escape(script)), scriptFormat=language)
+    return Camunda7(line(task)).deployed[0].warnings
+
+
+def test_the_report_names_what_the_worker_lacks():
+    _, warning = list_warnings('execution.setBusinessKey(Java.type("java.util.UUID").randomUUID())')
+
+    assert warning[:2] == ("it", "MISSING_IN_WORKER")
+    assert "uses java.util.UUID, execution.setBusinessKey, randomUUID(), which" in warning.message
+
+
+def test_a_script_within_the_worker_only_needs_the_worker():
+    warnings = list_warnings('execution.setVariable("role", result.get("role"));')
+
+    assert [it.code for it in warnings] == ["NEEDS_WORKER"]
+
+
+def test_the_report_says_that_the_worker_lacks_another_language():
+    (warning,) = list_warnings("println names.collect { it }", "groovy")
+
+    assert "The example worker runs only JavaScript" in warning.message
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("var system = java.lang.System; system.getenv('A')", ["java.lang.System", "getenv()"]),
+        ("new com.acme.Mailer()", ["com.acme.Mailer"]),
+        ("Java.from(names); Java.type(name)", ["Java.from", "Java.type"]),
+        (
+            "execution\n  .getProcessEngineServices().getRuntimeService()",
+            ["execution.getProcessEngineServices", "getRuntimeService()"],
+        ),
+        ("execution.tenantId", ["execution.tenantId"]),
+        ("names.stream().count() + name.length()", ["stream()", "count()", "length()"]),
+        ("mailService.send(XML(text))", ["send()", "XML()"]),
+        ("`Dear ${customer.getName()}`", ["getName()"]),
+        ("var quote = /[\"']/; load('a.js')", ["load()"]),
+        ("var half = total / 2; due.plusDays(half) / 2", ["plusDays()"]),
+        ("if (order.isOpen()) { print(1) }", ["isOpen()"]),
+        ("// execution.tenantId\n/* a.b() */ 'java.util.UUID' + \"it's a.b()\" + 'execution.x'", []),
+        ("var List = Java.type('java.util.ArrayList'); new List().add(new java.util.HashMap())", []),
+        ("throw new org.camunda.bpm.engine.delegate.BpmnError('NO')", []),
+        ("function twice(f) { return f(f(1)) } var a = {next: (b) => b, own(c) { return c }}; twice(a.own(1))", []),
+        ("var org = JSON.parse(text); org.name.toUpperCase() + Math.round(new Date().getTime())", []),
+    ],
+)
+def test_what_a_script_needs(script, expected):
+    assert list_needs(script) == expected
+
+
+@pytest.mark.parametrize("part", ['"', "'\\", "/*", "`${", "(/", "a.", "a", "( ", "(a,", "java.", "a ", "'a.b"])
+def test_a_long_broken_script_is_read_quickly(part):
+    began = time.process_time()
+
+    list_needs(part * 30_000)
+
+    assert time.process_time() - began < 2
