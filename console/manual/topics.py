@@ -21,6 +21,7 @@ TOPICS = {
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
     "docs/build/encrypted-variables.md": ("view_decoder",),
     "docs/build/documents.md": ("view_documents",),
+    "docs/build/business-ids.md": ("view_engine_settings",),
     "docs/build/flow-control.md": ("view_job_limit",),
     "docs/build/cluster-variables.md": ("view_cluster_variables", "view_cluster_variable"),
     "docs/build/camunda7-time-zone.md": ("view_time_zone",),

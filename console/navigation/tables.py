@@ -171,6 +171,7 @@ _CLUSTER_SETTINGS = (
         section="General",
         keywords="maintenance rename",
     ),
+    NavPage("Engine settings", "view_engine_settings", _READ, section="General", keywords="unique business ids"),
     NavPage("Retention and erasure", "view_retention", _READ, also=("view_erasure",), section="General"),
     NavPage(
         _SIZE,

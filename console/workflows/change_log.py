@@ -30,6 +30,7 @@ SETTING_PAGES = {
     "job_limit": "jobs",
     "limits": "limits",
     "time_zone": "time_zone",
+    "engine_settings": "engine_settings",
     "retention": "retention",
     "webhook": "alerts",
     "export": "exports",

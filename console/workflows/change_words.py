@@ -13,6 +13,7 @@ KIND_LABELS = members_of("LoggedChangeQuery")["kind"]["labels"]
 
 _WORDS = {
     "ms": "(ms)",
+    "ids": "IDs",
     "kafka": "Kafka",
     "oauth": "OAuth",
     "sha256": "SHA-256",

@@ -172,6 +172,9 @@ RULES = {
     ),
     # A higher limit lifts a guard.
     "set_engine_limits": Rule("cluster.limits_changed", "Changed a cluster’s limits", needs=Permission.CLUSTERS_DELETE),
+    "set_engine_settings": Rule(
+        "cluster.engine_settings_changed", "Changed a cluster’s engine settings", needs=Permission.CLUSTERS_DELETE
+    ),
     "change_retention": Rule(
         "cluster.retention_changed", "Changed how long a cluster keeps its history", needs=Permission.CLUSTERS_DELETE
     ),

@@ -71,6 +71,7 @@ def change(
         "change_task",
         "complete_task",
         "start_instance",
+        "publish_message",
         "deploy_models",
     ):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})

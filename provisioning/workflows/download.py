@@ -40,7 +40,7 @@ _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
     *("webhooks", "exports", "sources", "monitors", "secrets", "documents", "sender-keys"),
 )
-_SETTINGS = ("retention", "limits", "connectors", "job-limits", "cluster-variables", "time-zone")
+_SETTINGS = ("retention", "limits", "settings", "connectors", "job-limits", "cluster-variables", "time-zone")
 _INSTANCE_COLUMNS = {
     "Instance": "key",
     "Business key": "business_key",

@@ -60,7 +60,10 @@ class Rerun:
         open_count = sum(it["state"] == "active" for it in self.instances.values())
         if not open_count:
             return []
-        return [f"Open instances keep running beside their new ones. That applies to {open_count:,} of these."]
+        return [
+            f"Open instances keep running beside their new ones. That applies to {open_count:,} of these. "
+            "If the cluster keeps business ids unique, it refuses a new one whose id is still taken."
+        ]
 
     def start(self, request_id: str, *, use_latest_version: bool) -> SeriesOutcome:
         """Start the new instances. With the same `request_id`, none starts twice within 24 hours."""

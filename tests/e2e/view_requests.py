@@ -35,6 +35,8 @@ CONSOLE_PAGES = (
     "editor?new=bpmn",
     "limits",
     "limits/change",
+    "settings",
+    "settings/change",
     "job-limit?type={job_type}",
     "cluster-variables",
     "time-zone",
@@ -124,6 +126,7 @@ QUESTIONS = (
     "documents?name={REST_traffic}",
     "instances?business_id={request_text}",
     "limits",
+    "settings",
     "processes",
     "processes/{process_id}",
     "instances?process={process_id}&variable=order.customer%3D{variable}",
@@ -388,6 +391,10 @@ class ViewRequests:
         assert self.submit("documents/delete", id=text, confirmed="yes")
         self._request_erasure(200, "erasures?dry_run=true", {"documents": [text]})
         self.expect(400, "PATCH", "limits", {"chain_steps": text})
+        self.expect(400, "PATCH", "settings", {"unique_business_ids": text})
+        assert self.submit("settings/change", unique_business_ids="on")
+        self.expect(200, "POST", "messages", {"name": text, "business_key": text})
+        self.expect(200, "PATCH", "settings", {"unique_business_ids": False})
         self.expect(200, "POST", "job-limits", {"type": text, "concurrent_jobs": 1})
         assert self.submit("job-limit?type={request_text}", jobs_per_minute="2")
         assert self.submit("job-limit?type={request_text}", pause="yes")

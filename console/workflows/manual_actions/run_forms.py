@@ -11,9 +11,11 @@ from django import forms
 from common.errors import Conflict, ControlPlaneError
 from console.workflows.page import Json, ViewPage
 from console.workflows.typed_variables import CODE_INPUT, VariablesField
+from provisioning.domain.releases import is_at_least
 from provisioning.workflows.contract import max_length, members_of
 from tenants.typed_numbers import WholeNumberField
 
+_BUSINESS_KEY_HELP = "What people call this case, such as an order number."
 _LIFETIMES = {0: "Not at all", 60: "1 minute", 3600: "1 hour", 86400: "1 day", 7 * 86400: "7 days"}
 
 
@@ -66,12 +68,7 @@ class InstanceStartForm(RunForm):
     """Starts an instance."""
 
     form_data = forms.CharField(widget=forms.HiddenInput, required=False)
-    business_key = _make_text(
-        "InstanceStart",
-        "business_key",
-        required=False,
-        help_text="What people call this case, such as an order number.",
-    )
+    business_key = _make_text("InstanceStart", "business_key", required=False, help_text=_BUSINESS_KEY_HELP)
     variables = VariablesField()
 
 
@@ -105,7 +102,14 @@ class MessageStartForm(RunForm):
     correlation_key = _make_text(
         "MessageToPublish", "correlation_key", required=False, help_text="Only one instance runs for each key."
     )
+    business_key = _make_text("MessageToPublish", "business_key", required=False, help_text=_BUSINESS_KEY_HELP)
     variables = VariablesField()
+
+    def __init__(self, page: ViewPage, **initial: Any) -> None:
+        super().__init__(page, **initial)
+        since = members_of("MessageToPublish")["business_key"]["since"]
+        if not is_at_least(page.cluster.situation.release, since):
+            del self.fields["business_key"]
 
 
 class JobFailureForm(RunForm):

@@ -21,7 +21,9 @@ _SENDERS: dict[str, tuple[type[RunForm], str]] = {
     "message": (MessageStartForm, "publish_message"),
     "signal": (StepResultForm, "broadcast_signal"),
 }
-_NOT_STARTED = "No instance has started. One with this correlation key may still run, or the model has changed."
+_NOT_STARTED = (
+    "No instance has started. One with this correlation key or business key may still run, or the model has changed."
+)
 
 
 @require_http_methods(["GET", "POST"])

@@ -21,9 +21,11 @@ from flowplane_engine.core.commands.controls import adopt_controls, change_contr
 from flowplane_engine.core.commands.deletions import adopt_deletion, delete_resource
 from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Deployments, Model
 from flowplane_engine.core.commands.due_items import DueItems
+from flowplane_engine.core.commands.engine_settings import change_settings
 from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_external_task
 from flowplane_engine.core.commands.failed_requests import DeferredRequests, fail_subscription
 from flowplane_engine.core.commands.housekeeping import DueItemFailed, Task
+from flowplane_engine.core.commands.id_assignments import assign, check_assignment
 from flowplane_engine.core.commands.incidents import resolve_incident
 from flowplane_engine.core.commands.instructions.instructor import Instructor
 from flowplane_engine.core.commands.instructions.request import Instructions
@@ -563,6 +565,13 @@ class Engine:
         with logging_changes(self._tokens, author, ChangeKind.TIME_ZONE):
             return change_zone(self._tokens, zone, max_format, preview_id)
 
+    def change_settings(
+        self, settings: Mapping[str, object], max_format: int = LATEST_FORMAT, *, author: Author | None = None
+    ) -> None:
+        """Change some of the settings of `core.commands.engine_settings`."""
+        with logging_changes(self._tokens, author, ChangeKind.ENGINE_SETTINGS):
+            change_settings(self._tokens, settings, max_format)
+
     def set_job_limit(
         self,
         job_type: str,
@@ -740,6 +749,16 @@ class Engine:
                 count += 1
         return count
 
+    def assign_business_id(self, key: int, business_id: str) -> None:
+        """Give a top-level instance its first business id. A repeat changes nothing."""
+        instance = self._find_process_instance(key)
+        check_assignment(self._tokens, instance, business_id)
+        if not instance.business_id:
+            # The steps of earlier inputs may read the id.
+            self._catcher.turns.check_repair(instance)
+            assign(self._tokens, instance, business_id)
+            self._execution.run()
+
     def suspend_instance(self, key: int) -> bool:
         """Let the whole tree of a process instance stand still. Return False if it is suspended already."""
         has_changed = self._suspensions.suspend(self._find_process_instance(key).root)
@@ -915,10 +934,19 @@ class Engine:
         result: JobResult = NO_RESULT,
         action: str = "",
         lease: str = ANY_LEASE,
+        business_id: str = "",
     ) -> PendingChange | None:
-        """Complete a job with its result and continue the process. `action` is for the listeners of a user task."""
+        """Complete a job with its result and continue the process. `action` is for the listeners of a user task.
+
+        The job's instance gets the `business_id`. If either is refused, neither happens.
+        """
         check_lease(self.state, key, lease)
+        job = self.state.find_wait(key) if business_id else None
+        if job is not None:
+            check_assignment(self._tokens, job.owner.process_instance, business_id)
         change = self._jobs.complete(key, variables, result, action)
+        if job is not None:
+            assign(self._tokens, job.owner.root, business_id)
         self._execution.run()
         return change
 
@@ -1028,20 +1056,28 @@ class Engine:
         ttl_ms: int = 0,
         message_id: str = "",
         traceparent: str = "",
+        business_id: str = "",
     ) -> int:
         """Publish a message and return its key. It is buffered for `ttl_ms` for later subscribers.
 
         The message must belong to this partition (`core.partitioning`).
         """
-        key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id, traceparent)
+        key = self._messages.publish(
+            name, correlation_key, variables, ttl_ms, message_id, traceparent, business_id=business_id
+        )
         self._execution.run()
         return key
 
     def correlate_message(
-        self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES, traceparent: str = ""
+        self,
+        name: str,
+        correlation_key: str,
+        variables: bytes = NO_VARIABLES,
+        traceparent: str = "",
+        business_id: str = "",
     ) -> Correlation:
         """Give a message to the instances that wait for it here. `deliver_message` reaches other partitions."""
-        correlation = self._messages.correlate_now(name, correlation_key, variables, traceparent)
+        correlation = self._messages.correlate_now(name, correlation_key, variables, traceparent, business_id)
         self._execution.run()
         return correlation
 

@@ -356,7 +356,7 @@ class Expressions(Difference):
     TYPED_VARIABLE = Unwarned(
         "The result of `getVariableTyped` cannot be written into a text.",
         "A File's content cannot be read, and `${file}` copies a File, which Camunda 7 turns into Bytes.",
-        reason=_NEEDS_VALUES,
+        reason=_DEPENDS_ON_VALUES,
     )
     SPIN_FUNCTION = Unwarned(
         "`S(x)` accepts all that `JSON(x)` accepts,",

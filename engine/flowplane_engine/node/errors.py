@@ -16,11 +16,15 @@ class NotLeader(Exception):
 
 
 class KeyPassedOn(Exception):
-    """A start's idempotency key is new here, and belongs to a partition that was added. Nothing was done."""
+    """A start's idempotency key is new here, and belongs to another partition. Nothing was done.
 
-    def __init__(self, home: int) -> None:
+    That is one that was added or, with `is_last`, the home of the start's business id.
+    """
+
+    def __init__(self, home: int, *, is_last: bool = False) -> None:
         super().__init__(home)
         self.home = home
+        self.is_last = is_last
 
 
 class Overloaded(Exception):

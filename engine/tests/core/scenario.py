@@ -178,5 +178,6 @@ def indexes(state):
         "sizes": {key: instance.tree_size for key, instance in state.instances.items()},
         "held": (state.paused, state.stopped, state.suspended),
         "unreceived": (state.messages.unreceived_bytes, dict(state.messages.unreceived_by_name)),
-        "locked": state.locked_keys,
+        "locked": (state.locked_keys, state.locked_ids),
+        "kept by id": {name: sorted(entries) for name, entries in state.messages.by_business_id.items()},
     }

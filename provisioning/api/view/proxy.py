@@ -44,6 +44,7 @@ _IDEMPOTENCY_KEY = OpenApiParameter(
 # The engine has no ETag for these. The values are the members that change by themselves.
 _PLAIN_SETTINGS = {
     "limits": ("defaults", "shortages", "use"),
+    "settings": (),
     "connectors": ("webhooks",),
     "processes/{process_id}/business-key": (),
     "processes/{process_id}/performance-settings": (),

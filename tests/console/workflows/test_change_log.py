@@ -70,6 +70,11 @@ def list_lives(engine):
             ("set_time_zone", {"time_zone": "Europe/Berlin"}, UNDONE),
             ("set_time_zone", {"time_zone": None}, UNDONE),
         ),
+        "engine_settings": (
+            "get_engine_settings",
+            ("set_engine_settings", {"unique_business_ids": True}, UNDONE),
+            ("set_engine_settings", {"unique_business_ids": False}, UNDONE),
+        ),
         "retention": ("get_retention", ("change_retention", {"event_days": 77}, UNDONE)),
         "webhook": (
             "list_webhooks",

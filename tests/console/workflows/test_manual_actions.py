@@ -105,6 +105,27 @@ def test_a_job_and_its_boundary_events_offer_their_actions(ann):
     assert ann.interventions(first) == ["fail_job", "throw_error", "trigger_timer"]
 
 
+def test_with_unique_business_ids_an_instance_runs_again_only_after_its_end(ann):
+    ann.deploy(EVENTS)
+    version = ann.read("processes/outer")["definition_key"]
+    ann.client.post(f"{ann.view}/settings/change", {"unique_business_ids": "on"})
+    try:
+        assert ">On<" in ann.open("settings")
+        instance = ann.submit(f"start?definition={version}&event=message", business_key=(key := unique("A")))
+        again = instance.replace("instances/", "start?like=")
+
+        assert f'value="{key}"' in ann.open(again)
+        assert "No instance has started" in ann.refuse(again, business_key=key)
+        assert "is still running" in ann.refuse(f"start?definition={version}&event=timer", business_key=key)
+        ann.engine.command(f"process-{instance}/cancellation", {})
+        successor = ann.submit(again, business_key=key)
+        assert ann.read(successor)["business_id"] == key
+        ann.engine.command(f"process-{successor}/cancellation", {})
+    finally:
+        ann.client.post(f"{ann.view}/settings/change")
+    assert ">Off<" in ann.open("settings")
+
+
 def test_each_start_event_works_and_called_instances_gateways_and_listeners_continue(ann):
     ann.deploy(EVENTS)
     start = f"start?definition={ann.read('processes/outer')['definition_key']}&event="

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from flowplane_engine.core.commands.engine_settings import read_settings
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import Change, ChangeKind, FileOrigin, NewVersion, choose_id, encode_fields
 from flowplane_engine.core.records.events import SignalBroadcast
@@ -84,12 +85,17 @@ def _read_time_zone(state: State) -> dict[str, Fields]:
     return {"": encode_fields({"time_zone": state.controls.time_zone or None})}
 
 
+def _read_settings(state: State) -> dict[str, Fields]:
+    return {"": encode_fields(read_settings(state.controls))}
+
+
 _READERS: Final[dict[str, Callable[[State], dict[str, Fields]]]] = {
     ChangeKind.CLUSTER_VARIABLE: _read_variables,
     ChangeKind.JOB_LIMIT: _read_job_limits,
     ChangeKind.PROCESS_PAUSE: _read_pauses,
     ChangeKind.LIMITS: _read_limits,
     ChangeKind.TIME_ZONE: _read_time_zone,
+    ChangeKind.ENGINE_SETTINGS: _read_settings,
 }
 
 

@@ -8,7 +8,13 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.records.events import ControlsChanged, LedgerReset, LogPurged
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, INBOX_FORMAT, OUTAGES_FORMAT, require_format
+from flowplane_engine.core.state.formats import (
+    CONTROLS_FORMAT,
+    INBOX_FORMAT,
+    OUTAGES_FORMAT,
+    SETTINGS_FORMAT,
+    require_format,
+)
 from flowplane_engine.core.waits.pauses import record_pauses
 from flowplane_engine.core.waits.suspension_marks import drop_signals_with_variables
 
@@ -46,5 +52,7 @@ def adopt_controls(tokens: Tokens, controls: Controls) -> None:
             tokens.emit(LedgerReset())
         if controls.time_zone or controls.job_type_lists:
             require_format(tokens, INBOX_FORMAT, INBOX_FORMAT)
+        if controls.unique_business_ids is not None:
+            require_format(tokens, SETTINGS_FORMAT, SETTINGS_FORMAT)
         tokens.emit(ControlsChanged(controls, tokens.state.now))
         tokens.budgets.read_limits()

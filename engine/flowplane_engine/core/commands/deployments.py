@@ -26,6 +26,7 @@ from flowplane_engine.core.records.events import ProcessDeployed, ResourceDeploy
 from flowplane_engine.core.records.requests import AddDecisions, AddForm, AddPackedProcess, AddProcess
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected, RejectionCode
 from flowplane_engine.core.state.formats import (
+    BUSINESS_ID_FORMAT,
     CONDITIONS_FORMAT,
     CONTROLS_FORMAT,
     DECISIONS_FORMAT,
@@ -168,6 +169,7 @@ class Deployments:
         latest = self._find_latest(model)
         if isinstance(latest, Process):
             of_version = [*warn_of_forms(self._state, latest), *_warn_of_missing_collections(latest)]
+            of_version += _warn_of_ignored_ids(latest)
         else:
             of_version = []
         warnings = drop_provided(model.warnings, self._state.cluster_variables.platform, self._state.controls.time_zone)
@@ -355,6 +357,7 @@ class Deployments:
             and self._tokens.can_use_format(OUTAGES_FORMAT),
             former_id=former_id,
             imported_key=key if former_id else find_imported_key(state, process),
+            passes_business_ids=process.has_business_ids and self._tokens.can_use_format(BUSINESS_ID_FORMAT),
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -373,6 +376,8 @@ class Deployments:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
             if process.copies_collections or process.adopts_correlation_key or process.imported_key:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+            if process.passes_business_ids:
+                require_format(self._tokens, BUSINESS_ID_FORMAT, BUSINESS_ID_FORMAT)
             self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 
@@ -433,6 +438,16 @@ def _warn_of_missing_collections(version: Process) -> list[ModelWarning]:
         f"Version {version.version} was deployed before all nodes ran release 1.9.0, so its called processes lack a "
         "large output collection that they do not name. In the next version each gets a copy, or an incident if that "
         "does not fit."
+    )
+    return [ModelWarning(version.id, WarningCode.IGNORED_SETTING, message)]
+
+
+def _warn_of_ignored_ids(version: Process) -> list[ModelWarning]:
+    if version.passes_business_ids or not version.has_business_ids:
+        return []
+    message = (
+        f"Version {version.version} was deployed before all nodes ran release 1.10.0, so its calls ignore their "
+        "businessId. Change the file in any way and deploy it again."
     )
     return [ModelWarning(version.id, WarningCode.IGNORED_SETTING, message)]
 

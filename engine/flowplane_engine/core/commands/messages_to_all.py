@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.flow.business_ids import find_refusal
 from flowplane_engine.core.flow.command_limits import find_excess, has_room
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import IncidentReason, Step
@@ -41,6 +42,7 @@ def send_to_all(
     if excess := find_excess(message.variables, sum(map(len, receivers.values())) + len(process_ids)):
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {message.name!r} {excess}")
     starts = [it for it in process_ids if it in state.message_starts.get(message.name, ())]
+    starts = _drop_taken(state, starts, message.business_key, has_receivers=bool(receivers))
     for process_id in starts:
         tokens.budgets.memory_limits.check_new_work()
         tokens.budgets.check_start(process_id)
@@ -53,6 +55,16 @@ def send_to_all(
             tokens.send(partition, request)
     details = message.name, message.variables, message.business_key, message.traceparent
     return [broker.start_process(process_id, *details) for process_id in starts]
+
+
+def _drop_taken(state: State, process_ids: list[str], business_key: str, *, has_receivers: bool) -> list[str]:
+    """A process in which the business key is taken is no receiver. That is only an error if nobody else is one."""
+    refusals = {it: refusal for it in process_ids if (refusal := find_refusal(state, it, business_key))}
+    free = [it for it in process_ids if it not in refusals]
+    for refusal in refusals.values():
+        if refusal.code is not RejectionCode.ALREADY_EXISTS or not (free or has_receivers):
+            raise refusal
+    return free
 
 
 def check_receiver(state: State, subscription: MessageSubscription, variables: bytes) -> None:

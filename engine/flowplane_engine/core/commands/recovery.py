@@ -35,7 +35,9 @@ def repeat_requests(sender: State, receiver: int, *, is_other_cell: bool = False
     for wait in list_waits(sender):
         if isinstance(wait, MessageSubscription) and sender.find_remote_home(wait.correlation_key) == receiver:
             instances = (wait.owner.process_instance.key, wait.owner.root.key) if is_other_cell else ()
-            yield Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once, 0, instances)
+            request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once, 0, instances)
+            request.business_id = wait.business_id
+            yield request
 
 
 def take_back_lost_settings(tokens: Tokens, receiver: int, receiver_format: int) -> None:

@@ -21,8 +21,8 @@ from flowplane_engine.core.variables.copies import MIN_COPIED_BYTES
 from flowplane_engine.core.variables.output_collections import name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.types import visible_types, with_types
-from flowplane_engine.languages.bpmn.reading.activities import may_process_read
-from flowplane_engine.languages.feel import Context
+from flowplane_engine.languages.bpmn.reading.activities import MAX_BUSINESS_ID_LENGTH, may_process_read
+from flowplane_engine.languages.feel import Context, Expression
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -86,9 +86,14 @@ class Calls:
             if bodies and size > MAX_VISIBLE_BYTES and element.process.copies_collections:
                 _check_size(instance, name_collection(bodies[0]))
             self._tokens.budgets.require_growth(instance, size)
-        return partial(self._start, instance, process, passes_all_variables=call.passes_all_variables)
+        own_id = None
+        if call.business_id is not None and element.process.passes_business_ids:
+            own_id = _evaluate_business_id(element, call.business_id, context)
+        return partial(self._start, instance, process, own_id, passes_all_variables=call.passes_all_variables)
 
-    def _start(self, instance: ElementInstance, process: Process, *, passes_all_variables: bool) -> None:
+    def _start(
+        self, instance: ElementInstance, process: Process, own_id: str | None, *, passes_all_variables: bool
+    ) -> None:
         if passes_all_variables:
             is_copied = partial(self._inherits_collection, instance, process)
             variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
@@ -96,8 +101,19 @@ class Calls:
             variables = instance.variables
         if len(variables) > MIN_COPIED_BYTES and self._tokens.can_use_format(SHARED_VARIABLES_FORMAT):
             require_format(self._tokens, SHARED_VARIABLES_FORMAT, SHARED_VARIABLES_FORMAT)
-        traceparent = instance.process_instance.traceparent
-        self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
+        caller = instance.process_instance
+        # An instance stores its id only if that may differ from the one of its top-level instance.
+        if own_id is None and caller.parent is not None and (caller.business_id or caller.lacks_business_id):
+            own_id = caller.business_id
+        called = self._tokens.start(
+            process,
+            variables,
+            parent_key=instance.key,
+            traceparent=caller.traceparent,
+            business_id=own_id or "",
+            lacks_business_id=own_id == "",
+        )
+        self._tokens.begin(called)
 
     def _inherits_collection(self, instance: ElementInstance, called: Process, body: ElementInstance) -> bool:
         """Return whether a called process gets the output collection of a multi-instance activity around its call.
@@ -129,6 +145,18 @@ class Calls:
             depth += 1 + last_depth
         self._last_call = instance.key, depth
         return depth
+
+
+def _evaluate_business_id(element: Element, expression: Expression, context: Context) -> str:
+    """Return "" for a null that is meant. One that comes from a missing variable raises `CannotContinue`."""
+    business_id: str | None = expression.evaluate(context, "string", "null")
+    if business_id is None and context.notes:
+        reason = f"The business id of {element.label} is null, because {context.notes[0]}."
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    if business_id and len(business_id) > MAX_BUSINESS_ID_LENGTH:
+        reason = f"The business id of {element.label} has more than {MAX_BUSINESS_ID_LENGTH} characters."
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    return business_id or ""
 
 
 def _check_size(instance: ElementInstance, name: str) -> None:

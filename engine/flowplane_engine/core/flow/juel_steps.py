@@ -47,6 +47,7 @@ class JuelStep:
             {}, tokens.moments.find_now(instance), state.cluster_variables.platform, state.controls.time_zone
         )
         self.context.host = self.host
+        self.context.instance = instance
         tokens.contexts.append(self.context)
 
     def start(self, settings: Settings) -> None:

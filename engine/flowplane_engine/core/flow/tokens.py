@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
+from flowplane_engine.core.flow.business_ids import find_refusal
 from flowplane_engine.core.flow.moments import Moments
 from flowplane_engine.core.flow.variable_changes import VariableChanges
 from flowplane_engine.core.limits.budgets import Budgets
@@ -109,9 +110,10 @@ class Tokens:
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
         self.steps: deque[tuple[ElementInstance, Step]] = deque()
-        # Subscriptions that may match a message which is kept here, and correlation keys that are free since a time.
+        # Subscriptions that may match a message which is kept here.
         self.new_subscriptions: deque[MessageSubscription] = deque()
-        self.released_keys: deque[tuple[str, str, int]] = deque()
+        # A process id, with a correlation key and a business id that are free since a time. Either may be "".
+        self.released_keys: deque[tuple[str, str, str, int]] = deque()
         # While anything is held, the keys of the waits that have ended, each with that of its tree.
         self.ended_waits: deque[tuple[int, int]] = deque()
         # The trees whose present steps follow an input that has had its turn (`core.waits.turns`).
@@ -232,6 +234,7 @@ class Tokens:
         context = Context({}, self.state.now, self.state.cluster_variables.platform, self.state.controls.time_zone)
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
+        context.instance = instance
         if self.moments:
             context.now_ms = self.moments.find_now(instance)
         if (target or instance.element.process).is_camunda7:
@@ -280,9 +283,20 @@ class Tokens:
         tags: tuple[str, ...] = (),
         ends_after: tuple[str, ...] = (),
         fingerprint: bytes = b"",
+        lacks_business_id: bool = False,
+        is_imported: bool = False,
     ) -> ElementInstance:
-        """Start a process instance, without a token in it."""
+        """Start a process instance, without a token in it. An imported one has really started in another engine.
+
+        Raises:
+            CommandRejected: the business id of a top-level instance is not free.
+        """
         state = self.state
+        locks_business_id = False
+        if business_id and state.controls.unique_business_ids and not parent_key and not is_imported:
+            if refusal := find_refusal(state, process.id, business_id):
+                raise refusal
+            locks_business_id = True
         key = state.next_key()
         self.emit(
             InstanceStarted(
@@ -296,6 +310,8 @@ class Tokens:
                 tags,
                 ends_after,
                 fingerprint,
+                locks_business_id,
+                lacks_business_id,
             )
         )
         if variables != NO_VARIABLES:
@@ -344,12 +360,19 @@ class Tokens:
                 self.budgets.forget(instance)
                 is_completed = how is not Exit.TERMINATED
                 self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed, instance.types))
-            if instance.correlation_key:
-                time = self.moments.find_time(instance)
-                self.released_keys.append((instance.element.process.id, instance.correlation_key, time))
+                if instance.rare_fields:
+                    self.release_keys(instance)
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
             # The instance's token may have been the last one that an inclusive gateway waited for.
             self.check_inclusive_joins(parent)
+
+    def release_keys(self, instance: ElementInstance, time: int = 0) -> None:
+        """Let messages start an instance's process that have waited for it to leave, by default at its own time."""
+        # Messages may also wait from before uniqueness was turned off. They then start one after the other.
+        business_id = "" if self.state.controls.unique_business_ids is None else instance.business_id
+        if instance.correlation_key or business_id:
+            time = time or self.moments.find_time(instance)
+            self.released_keys.append((instance.element.process.id, instance.correlation_key, business_id, time))
 
     def check_inclusive_joins(self, scope: ElementInstance) -> None:
         """Queue a check of each inclusive gateway's oldest waiting instance.

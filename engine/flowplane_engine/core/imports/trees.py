@@ -62,7 +62,9 @@ class TreeBuilder:
         outline = Outline(document, process)
         CompletedActivities(outline).attach()
         attach_variables(outline)
-        instance = self._tokens.start(process, parent_key=caller_key, business_id=document.business_key or "")
+        instance = self._tokens.start(
+            process, parent_key=caller_key, business_id=document.business_key or "", is_imported=True
+        )
         set_former_id(self._tokens, instance, document.id)
         if not document.start_time:
             self.warnings.add("Its start time is lost, because the source keeps no history.")
@@ -212,7 +214,8 @@ class TreeBuilder:
         name = row.event_name or ""
         if row.event_type == "message":
             correlation_key = owner.process_instance.business_id or name_execution(owner.process_instance)
-            self._tokens.emit(e.MessageSubscribed(key, owner.key, catcher.index, name, correlation_key, state.now))
+            awaited = name, correlation_key, state.now, owner.find_business_id()
+            self._tokens.emit(e.MessageSubscribed(key, owner.key, catcher.index, *awaited))
             subscription = state.waits[key]
             assert isinstance(subscription, MessageSubscription)
             self._tokens.new_subscriptions.append(subscription)

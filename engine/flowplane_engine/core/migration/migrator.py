@@ -85,9 +85,8 @@ class Migrator:
                 self._tokens.write(instance.key, variables, FROM_CLIENT)
 
     def _carry_out(self, instance: ElementInstance, actions: list[Action]) -> None:
-        source = instance.element.process
-        if instance.correlation_key:
-            self._tokens.released_keys.append((source.id, instance.correlation_key, self._tokens.state.now))
+        if instance.parent is None:
+            self._tokens.release_keys(instance, self._tokens.state.now)
         for action in actions:
             action()
 
@@ -143,6 +142,13 @@ class Migrator:
                 f"A message with the same correlation key has started the instance {holder} of {process_id!r}, "
                 "and only one such instance can run at a time."
             )
+        if instance.locks_business_id:
+            holder = self._tokens.state.find_id_holder(process_id, instance.business_id)
+            if holder not in (None, instance.key):
+                raise refuse(
+                    f"The instance {holder} of {process_id!r} has the same business id. Both have started while the "
+                    "cluster kept business ids unique, so only one of them can run in that process."
+                )
         for element_id in instance.ends_after:
             if mapping.ids.get(element_id, element_id) != element_id:
                 raise refuse(f"A runtime instruction ends the instance after {element_id!r}, which must keep its id.")

@@ -170,7 +170,7 @@ def _carry_over(wait: Subscription, element: Element, now: int) -> PlannedWait:
             schedule = wait.due or now, wait.interval, wait.repetitions
             return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
         case MessageSubscription():
-            message = wait.name, wait.correlation_key, wait.opened_at
+            message = wait.name, wait.correlation_key, wait.opened_at, wait.business_id
             return lambda key, owner_key: MessageSubscribed(key, owner_key, index, *message)
         case SignalSubscription():
             signal = wait.name, wait.opened_at, wait.listens_since

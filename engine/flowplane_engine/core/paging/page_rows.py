@@ -171,6 +171,9 @@ def describe(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], li
     due = common_digest("due"), min(message.expires_at + page.shift, MAX_RANK), message.key
     size = measure_message(message)
     tallies: list[Tally] = [(("due",), (), 1), (("messages",), (message.name,), 1), (("bytes",), (message.name,), size)]
+    if message.business_id:
+        names.append(digest("messages of id", message.business_id))
+        tallies.append((("messages with ids",), (message.name,), 1))
     if not message.received_by:
         tallies.append((("unreceived",), (message.name,), size))
     return [due, *((name, 0, message.key) for name in names)], tallies
@@ -198,6 +201,8 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
     tallies += [(("versions",), (str(key),), 1) for key in {row.process_key for row in page.instances}]
     if root.correlation_key:
         entries.append((digest("locks", root_id, root.correlation_key), 0, root.key))
+    if root.locks_business_id:
+        entries.append((digest("id locks", root_id, root.business_id), 0, root.key))
     if root.suspension is not None:
         entries.append((common_digest("suspended"), root.suspension.behind_since + page.shift, root.key))
         tallies.append((("suspended",), (), 1))
@@ -231,6 +236,9 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
                 entries.append((common_digest("user tasks"), 0, key))
         elif type(wait) is rows.MessageSubscriptionRow:
             entries.append((digest("subscribers", wait.name, wait.correlation_key), common_digest(group[1]), key))
+            if wait.business_id:
+                name = digest("subscribers", wait.name, wait.correlation_key, wait.business_id)
+                entries.append((name, common_digest(group[1]), key))
         elif type(wait) is rows.SignalSubscriptionRow:
             entries.append((common_digest("signals", wait.name), 0, key))
     return entries, tallies

@@ -23,6 +23,7 @@ from flowplane_engine.core.paging.page_rows import (
     digest,
 )
 from flowplane_engine.core.tables.instances import ElementInstance, Job
+from flowplane_engine.core.tables.message_buffer import reaches
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 
 if TYPE_CHECKING:
@@ -189,16 +190,16 @@ class Pages:
                 on_disk += self._find_first(common_digest("jobs", job_type, *group), max(limit, 1))
         return self._take_some(page for _, _, page in sorted(in_memory + on_disk)[:limit])
 
-    def load_subscribers(self, topic: Topic) -> None:
-        """Load the first few subscriptions of each process for a message."""
+    def load_subscribers(self, topic: Topic, business_id: str = "") -> None:
+        """Load the first few subscriptions of each process for a message, which may have a business id."""
         if not self.totals.pages:
             return
         self.load_remote(topic)
-        name = digest("subscribers", *topic)
+        name = digest("subscribers", *topic, business_id) if business_id else digest("subscribers", *topic)
         after = START
         while entries := self.store.find(name, after, _PORTION):
             rank, key, _ = entries[0]
-            queues = self._state.message_subscriptions.by_process(topic).items()
+            queues = self._state.message_subscriptions.by_process(topic, business_id).items()
             in_memory: Iterable[int] = next(
                 (queue for process_id, queue in queues if common_digest(process_id) == rank), ()
             )
@@ -211,12 +212,19 @@ class Pages:
         if self.count("remote"):
             self.load_named("remote", *topic)
 
-    def load_messages(self, process_id: str, topic: Topic, after: int, count: int, at: int = 0) -> None:
-        """Load the first `count` messages after a key that a process has not got, unless they are too large."""
+    def load_messages(
+        self, process_id: str, topic: Topic, after: int, count: int, at: int = 0, *, business_id: str | None = None
+    ) -> None:
+        """Load the first `count` messages after a key that a process has not got, unless they are too large.
+
+        For `business_id`, see `reaches`.
+        """
         if topic[:1] not in self.count("messages"):
             return
-        # A read that begins after a key or at an earlier time has its own cursor, because it skips other messages.
-        if after or at:
+        # A read for one business id, after a key or at an earlier time has its own cursor: it skips other messages.
+        if business_id is not None and topic[:1] in self.count("messages with ids"):
+            reader = f"{process_id}/{after}/{at}/{business_id}"
+        elif after or at:
             reader = f"{process_id}/{after}/{at}"
         else:
             reader = process_id
@@ -224,7 +232,9 @@ class Pages:
         now = at or state.now
         cursor = max(self._cursors.get(topic, {}).get(reader, 0), after)
         in_memory = (
-            message.key for message in state.messages.list_new_for(process_id, topic) if message.expires_at > now
+            message.key
+            for message in state.messages.list_new_for(process_id, topic)
+            if message.expires_at > now and reaches(message, business_id)
         )
         before = _find_last((key for key in in_memory if key > after), count)
         last_byte = self.loaded_bytes + MAX_LOADED_BYTES
@@ -236,7 +246,7 @@ class Pages:
             (row,) = self.read(key).messages
             cursor = key
             read += 1
-            if process_id not in row.received_by and row.expires_at > now:
+            if process_id not in row.received_by and row.expires_at > now and reaches(row, business_id):
                 self.take(key)
                 loaded += 1
         if read - loaded > FEW_ENTRIES:

@@ -47,6 +47,8 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.correlation_key = instance.correlation_key
     row.traceparent = instance.traceparent
     row.business_id = instance.business_id
+    row.locks_business_id = instance.locks_business_id
+    row.lacks_business_id = instance.lacks_business_id
     row.tags = instance.tags
     row.ends_after = instance.ends_after
     row.listening = instance.listening
@@ -96,7 +98,7 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
             )
         case MessageSubscription():
             return rows.MessageSubscriptionRow(
-                key, owner_key, wait.element.index, wait.name, wait.correlation_key, wait.opened_at
+                key, owner_key, wait.element.index, wait.name, wait.correlation_key, wait.opened_at, wait.business_id
             )
         case SignalSubscription():
             return rows.SignalSubscriptionRow(
@@ -122,6 +124,7 @@ def make_message_row(message: Message) -> rows.MessageRow:
         message.received_by,
         message.traceparent,
         message.ttl_ms,
+        message.business_id,
     )
 
 
@@ -150,8 +153,10 @@ def build_instances(
             instance.correlation_key = row.correlation_key
         if row.traceparent:
             instance.traceparent = row.traceparent
-        if row.business_id or row.tags or row.ends_after:
+        if row.business_id or row.tags or row.ends_after or row.lacks_business_id:
             instance.business_id = row.business_id
+            instance.locks_business_id = row.locks_business_id
+            instance.lacks_business_id = row.lacks_business_id
             instance.tags = row.tags
             instance.ends_after = row.ends_after
         if row.items is not None:
@@ -207,6 +212,7 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
             element = element_of(owner, row.element)
             subscription = MessageSubscription(row.key, owner, element, row.name, row.correlation_key)
             subscription.opened_at = row.opened_at
+            subscription.business_id = row.business_id
             return subscription
         case rows.SignalSubscriptionRow():
             receiver = SignalSubscription(row.key, owner, element_of(owner, row.element), row.name)
@@ -231,4 +237,5 @@ def build_message(row: rows.MessageRow) -> Message:
     message.received_by = row.received_by
     message.traceparent = row.traceparent
     message.ttl_ms = row.ttl_ms
+    message.business_id = row.business_id
     return message

@@ -29,6 +29,7 @@ class ChangeKind(StrEnum):
     PROCESS_PAUSE = "process_pause"
     LIMITS = "limits"
     TIME_ZONE = "time_zone"
+    ENGINE_SETTINGS = "engine_settings"
     RETENTION = "retention"
     WEBHOOK = "webhook"
     EXPORT = "export"

@@ -61,7 +61,8 @@ class ProcessDeployed(Event, tag=1):
     `start_messages` has the names of the messages that start it, each with its start event. A name may come from an
     expression, which must not be evaluated again when the log is read. For `bound`, see `core.flow.bindings`.
     Releases before 1.8.0 ignored job priorities, so their versions lack `has_job_priorities` whatever the file says.
-    Versions from before 1.9.0 lack `copies_collections` and `adopts_correlation_key` in the same way.
+    Versions from before 1.9.0 lack `copies_collections` and `adopts_correlation_key` in the same way, and those
+    from before 1.10.0 lack `passes_business_ids`.
     For `former_id`, see `core.flow.former_ids`. For `imported_key`, see `core.imports.forms`.
     """
 
@@ -79,6 +80,7 @@ class ProcessDeployed(Event, tag=1):
     adopts_correlation_key: bool = False
     former_id: str = ""
     imported_key: int = 0
+    passes_business_ids: bool = False
 
 
 class InstanceStarted(Event, tag=2):
@@ -87,7 +89,7 @@ class InstanceStarted(Event, tag=2):
     A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
     `traceparent`, see `core.flow.tracing`. Releases before 1.7.0 skip `business_id` and `tags`, so these need no higher
     data format. Nor does the `fingerprint` (`core.tables.start_keys`). The instance is terminated once an element with
-    an id in `ends_after` ends.
+    an id in `ends_after` ends. For `locks_business_id` and `lacks_business_id`, see `ElementInstance`.
     """
 
     key: int
@@ -100,6 +102,8 @@ class InstanceStarted(Event, tag=2):
     tags: tuple[str, ...] = ()
     ends_after: tuple[str, ...] = ()
     fingerprint: bytes = b""
+    locks_business_id: bool = False
+    lacks_business_id: bool = False
 
 
 class ElementEntered(Event, tag=3):
@@ -280,6 +284,7 @@ class MessageSubscribed(Event, tag=18):
     name: str
     correlation_key: str
     opened_at: int = 0
+    business_id: str = ""
 
 
 class SignalSubscribed(Event, tag=19):
@@ -325,7 +330,10 @@ class WaitEnded(Event, tag=22):
 
 
 class MessagePublished(Event, tag=23):
-    """A message, kept until it expires. `traceparent` is its caller's, for the instances that it starts."""
+    """A message, kept until it expires. `traceparent` is its caller's, for the instances that it starts.
+
+    With a `business_id`, which needs data format 8, it reaches only subscriptions that have the same one.
+    """
 
     key: int
     name: str
@@ -335,6 +343,7 @@ class MessagePublished(Event, tag=23):
     message_id: str = ""
     traceparent: str = ""
     ttl_ms: int | None = None
+    business_id: str = ""
 
 
 class MessageCorrelated(Event, tag=24):
@@ -485,6 +494,16 @@ class FormerIdSet(Event, tag=160):
     key: int
     former_id: str
     job_key: int = 0
+
+
+# Only data of format 8 or later has the following events.
+
+
+class BusinessIdAssigned(Event, tag=204):
+    """A running top-level instance gets its business id. With "", a called instance does not inherit that id."""
+
+    key: int
+    business_id: str
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

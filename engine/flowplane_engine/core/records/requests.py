@@ -33,6 +33,7 @@ class AddProcess(_Request, tag=1):
     adopts_correlation_key: bool = False
     former_id: str = ""
     imported_key: int = 0
+    passes_business_ids: bool = False
 
 
 class Subscribe(_Request, tag=2, omit_defaults=True):
@@ -44,6 +45,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
         instances: the waiting instance and its top-level one, for an erasure; empty in a cluster of one cell.
         cause: the key of the message that has led to the wait; 0 for a timer or signal; None for a client's command.
         is_full: see `MarkFull`.
+        business_id: see `MessageSubscription`.
     """
 
     key: int
@@ -55,6 +57,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     instances: tuple[int, ...] = ()
     cause: int | None = None
     is_full: bool = False
+    business_id: str = ""
 
 
 class Unsubscribe(_Request, tag=3):
@@ -85,6 +88,7 @@ class DeliverMessage(_Request, tag=4):
     expires_at: int = 0
     served_key: int = 0
     only_for: int = 0
+    business_id: str = ""
 
 
 class ReturnMessage(_Request, tag=5):
@@ -170,6 +174,7 @@ class Controls(_Request, tag=9):
     partition, and while a node does not read data format 7. Only Camunda 7's clients and models see `tenant_id`.
     Those models have their local times in `time_zone`, or in UTC while nobody has chosen one.
     `job_type_lists` is by the credentials' client ids, and needs data format 8.
+    `unique_business_ids` needs data format 8, and is None until it is first turned on (`core.flow.business_ids`).
     """
 
     paused: tuple[str, ...] = ()
@@ -183,6 +188,7 @@ class Controls(_Request, tag=9):
     current_import: ImportStatus | None = None
     time_zone: str = ""
     job_type_lists: dict[str, JobTypeList] = {}
+    unique_business_ids: bool | None = None
 
     def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
         """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""

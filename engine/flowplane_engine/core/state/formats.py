@@ -18,6 +18,8 @@ OUTAGES_FORMAT: Final = 7
 INBOX_FORMAT: Final = 8
 # The history stores the variables that calls inherit once, and an earlier release's view would miss them.
 SHARED_VARIABLES_FORMAT: Final = INBOX_FORMAT
+BUSINESS_ID_FORMAT: Final = INBOX_FORMAT
+SETTINGS_FORMAT: Final = INBOX_FORMAT
 LATEST_FORMAT: Final = INBOX_FORMAT
 
 # Each format's first release, and the features that a refusal names by default.

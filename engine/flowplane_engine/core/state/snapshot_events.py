@@ -33,6 +33,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             has_job_priorities=process.has_job_priorities,
             former_id=process.former_id,
             imported_key=process.imported_key,
+            passes_business_ids=process.passes_business_ids,
         )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
@@ -52,6 +53,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             message.variables,
             message.expires_at,
             message.message_id,
+            business_id=message.business_id,
         )
         yield from (e.MessageCorrelated(message.key, process_id) for process_id in message.received_by)
 
@@ -67,6 +69,7 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
             row.traceparent,
             row.business_id,
             row.tags,
+            lacks_business_id=row.lacks_business_id,
         )
     else:
         yield e.ElementEntered(row.key, row.parent_key, row.element, row.position)

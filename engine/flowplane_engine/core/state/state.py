@@ -61,7 +61,7 @@ from flowplane_engine.core.tables.job_queue import JobQueue, rank_priority, read
 from flowplane_engine.core.tables.job_shares import JobShare, JobShares
 from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.loop_progress import LoopProgress
-from flowplane_engine.core.tables.message_buffer import Message, MessageBuffer
+from flowplane_engine.core.tables.message_buffer import Message, MessageBuffer, reaches
 from flowplane_engine.core.tables.outbox import Outbox
 from flowplane_engine.core.tables.process_versions import ProcessVersions
 from flowplane_engine.core.tables.resources import Resources
@@ -180,6 +180,8 @@ class State:
         self.starts_after: dict[str, dict[str, int]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
         self.locked_keys: dict[tuple[str, str], int] = {}
+        # (process id, business id) -> the top-level instance that locks this id (`core.flow.business_ids`).
+        self.locked_ids: dict[tuple[str, str], int] = {}
         self.appliers = self._find_appliers()
 
     def apply_all(self, events: Iterable[e.Event]) -> None:
@@ -222,18 +224,27 @@ class State:
         return self.messages.get(key)
 
     def list_buffered(
-        self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES, at: int = 0
+        self,
+        process_id: str,
+        topic: Topic,
+        *,
+        after: int = 0,
+        count: int = FEW_ENTRIES,
+        at: int = 0,
+        business_id: str | None = None,
     ) -> Iterator[Message]:
         """Return the messages after a key that a process has not got, and that are unexpired `at` a time, or now.
 
-        Beyond the first `count` messages or 8 MB, those on disk may be missing.
+        Beyond the first `count` messages or 8 MB, those on disk may be missing. For `business_id`, see `reaches`.
         """
         if self.pages.totals.pages:
             # A search from an earlier time shares no cursor. It is needless once the expired messages are in memory.
             first = self.pages.find_due(with_timers=False)
             has_expired = at < self.now and first is not None and first[0] <= self.now
-            self.pages.load_messages(process_id, topic, after, count, at if has_expired else 0)
+            self.pages.load_messages(process_id, topic, after, count, at if has_expired else 0, business_id=business_id)
         messages = self.messages.list_new_for(process_id, topic)
+        if self.messages.by_business_id:
+            messages = filter(lambda message: reaches(message, business_id), messages)
         return filter(lambda message: message.key > after and message.expires_at > (at or self.now), messages)
 
     def find_holder(self, process_id: str, correlation_key: str) -> int | None:
@@ -243,6 +254,12 @@ class State:
         if key := self.locked_keys.get((process_id, correlation_key)):
             return key
         return next((key for _, key, _ in self.pages.list_entries("locks", process_id, correlation_key)), None)
+
+    def find_id_holder(self, process_id: str, business_id: str) -> int | None:
+        """Return the key of the running instance of a process that locks a business id."""
+        if key := self.locked_ids.get((process_id, business_id)):
+            return key
+        return next((key for _, key, _ in self.pages.list_entries("id locks", process_id, business_id)), None)
 
     def find_remote_home(self, correlation_key: str) -> int:
         """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
@@ -265,6 +282,7 @@ class State:
             e.VariableAppended: self._append_to_variable,
             e.ChangeNoted: self._note_change,
             e.FormerIdSet: self._set_former_id,
+            e.BusinessIdAssigned: self._assign_business_id,
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
@@ -411,8 +429,12 @@ class State:
         instance = self._add_instance(event.key, process.root, parent)
         if event.traceparent:
             instance.traceparent = event.traceparent
-        if event.business_id or event.tags or event.ends_after:
+        if event.business_id or event.tags or event.ends_after or event.lacks_business_id:
             instance.business_id = event.business_id
+            instance.lacks_business_id = event.lacks_business_id
+            if event.locks_business_id:
+                instance.locks_business_id = True
+                self.locked_ids[process.id, event.business_id] = event.key
             instance.tags = event.tags
             instance.ends_after = event.ends_after
             instance.root.tree_size += instance.size - _EMPTY_ELEMENT_BYTES
@@ -518,6 +540,13 @@ class State:
     def _set_former_id(self, event: e.FormerIdSet) -> None:
         self.instances[event.key].former = (event.former_id, event.job_key)
 
+    def _assign_business_id(self, event: e.BusinessIdAssigned) -> None:
+        instance = self.instances[event.key]
+        before = instance.size
+        instance.business_id = event.business_id
+        instance.lacks_business_id = not event.business_id
+        instance.root.tree_size += instance.size - before
+
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]
         before = instance.size
@@ -567,6 +596,9 @@ class State:
         if instance.correlation_key:
             del self.locked_keys[instance.element.process.id, instance.correlation_key]
             self.locked_keys[element.process.id, instance.correlation_key] = instance.key
+        if instance.locks_business_id:
+            del self.locked_ids[instance.element.process.id, instance.business_id]
+            self.locked_ids[element.process.id, instance.business_id] = instance.key
         instance.element = element
         instance.child_index = None
         instance.open_joins = None
@@ -759,6 +791,7 @@ class State:
         element = element_of(owner, event.element)
         subscription = MessageSubscription(event.key, owner, element, event.name, event.correlation_key)
         subscription.opened_at = event.opened_at
+        subscription.business_id = event.business_id
         self.add_wait(subscription)
         self.message_subscriptions.add(subscription)
 
@@ -968,6 +1001,7 @@ class State:
         )
         message.traceparent = event.traceparent
         message.ttl_ms = event.ttl_ms
+        message.business_id = event.business_id
         self.messages.add(message)
         self.due.add(event.expires_at, event.key)
 
@@ -1034,11 +1068,13 @@ class State:
     # Loading ----------------------------------------------------------------------------------------------------------
 
     def index_root(self, instance: ElementInstance) -> None:
-        """Index a loaded instance before its waits, if a message has started it or if it is suspended."""
+        """Index a loaded instance before its waits, if it holds a lock or is suspended."""
         if not instance.rare_fields:
             return
         if instance.correlation_key:
             self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
+        if instance.locks_business_id:
+            self.locked_ids[instance.element.process.id, instance.business_id] = instance.key
         if instance.suspension is not None:
             self.suspended[instance.key] = instance.suspension
 
@@ -1046,6 +1082,8 @@ class State:
         self.suspended.pop(instance.key, None)
         if instance.correlation_key:
             self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+        if instance.locks_business_id:
+            self.locked_ids.pop((instance.element.process.id, instance.business_id), None)
 
     def restore_message(self, message: Message) -> None:
         """Add a message from a snapshot or a page."""

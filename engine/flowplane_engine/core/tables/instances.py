@@ -49,7 +49,9 @@ class ElementInstance(RareFields["ElementInstance"]):
         former: the `former_id` and `job_key` of `FormerIdSet`.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
-        business_id, tags: what the client has named a top-level instance.
+        business_id, tags: what the client has named a top-level instance. A called one may have its own business id.
+        locks_business_id: a top-level instance has started while the cluster kept business ids unique.
+        lacks_business_id: a called instance has no business id, although its top-level instance has one.
         ends_after: the ids of the elements whose end terminates a top-level instance.
         suspension, resumed_at: of a root; see `core.commands.suspensions`.
         child_index: the cached result of `group_children`, for an instance with many children.
@@ -122,6 +124,21 @@ class ElementInstance(RareFields["ElementInstance"]):
     def root(self) -> ElementInstance:
         """The top-level process instance around this, beyond all call activities."""
         return self.top or self
+
+    def find_business_id(self) -> str:
+        """Return the business id of the process instance that this belongs to, also an inherited one, or ""."""
+        # Each subscription asks for this, so it avoids the calls of properties.
+        own = self
+        while own.element.scope is not None and own.parent is not None:
+            own = own.parent
+        values = own.rare_fields
+        if values is None or not (values.business_id or values.lacks_business_id):
+            values = (self.top or self).rare_fields
+        return "" if values is None else values.business_id
+
+    def describe_process_instance(self) -> dict[str, object]:
+        """Return what FEEL reads as `camunda.processInstance`."""
+        return {"key": self.process_instance.key, "businessId": self.find_business_id() or None}
 
     @property
     def size(self) -> int:
@@ -386,21 +403,26 @@ class Timer(_Wait):
 
 
 class MessageSubscription(_Wait):
-    """Waits for a message on behalf of `element`, since `opened_at`. That is 0 if it is not known."""
+    """Waits for a message on behalf of `element`, since `opened_at`. That is 0 if it is not known.
 
-    __slots__ = ("correlation_key", "element", "name", "opened_at")
+    `business_id` is the one that its instance had then. It is "" without a correlation key, because a business id
+    alone addresses no subscription.
+    """
+
+    __slots__ = ("business_id", "correlation_key", "element", "name", "opened_at")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str, correlation_key: str) -> None:
         super().__init__(key, owner)
         self.element = element
         self.name = _copy(name)
         self.correlation_key = _copy(correlation_key)
+        self.business_id = ""
         self.opened_at = 0
 
     @property
     def size(self) -> int:
         """See `_Wait`. Most subscriptions also need an index entry for a topic of their own."""
-        return 2 * _WAIT_BYTES + len(self.name) + len(self.correlation_key)
+        return 2 * _WAIT_BYTES + len(self.name) + len(self.correlation_key) + len(self.business_id)
 
     @property
     def process_id(self) -> str:

@@ -21,6 +21,7 @@ class Message:
     """A published message. `received_by` lists the processes that it was correlated with."""
 
     __slots__ = (
+        "business_id",
         "correlation_key",
         "expires_at",
         "key",
@@ -44,6 +45,7 @@ class Message:
         self.received_by: tuple[str, ...] = ()
         self.traceparent = ""
         self.ttl_ms: int | None = None
+        self.business_id = ""
 
     @property
     def published_at(self) -> int:
@@ -64,7 +66,13 @@ def rebuild_message(delivery: DeliverMessage) -> Message:
     message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, expires_at, "")
     message.traceparent = delivery.traceparent
     message.ttl_ms = expires_at - delivery.sent_at
+    message.business_id = delivery.business_id
     return message
+
+
+def reaches(message: Message | MessageRow, business_id: str | None) -> bool:
+    """Return whether a message of its topic is for a subscription with this business id. None is a start event."""
+    return not message.business_id or business_id is None or message.business_id == business_id
 
 
 def measure_message(message: Message | MessageRow) -> int:
@@ -75,6 +83,7 @@ def measure_message(message: Message | MessageRow) -> int:
         + len(message.name)
         + len(message.correlation_key)
         + len(message.message_id)
+        + len(message.business_id)
     )
 
 
@@ -83,12 +92,14 @@ class MessageBuffer(dict[int, Message]):
 
     Attributes:
         by_id: the last message with a name, a correlation key and a client's id.
+        by_business_id: the messages that have a business id.
         unreceived_bytes, unreceived_by_name: the size of the messages that no process has got, also on disk.
     """
 
     def __init__(self) -> None:
         self.by_topic: dict[Topic, dict[int, Message]] = {}
         self.by_id: dict[tuple[str, str, str], Message] = {}
+        self.by_business_id: dict[str, dict[int, Message]] = {}
         self.unreceived_bytes = 0
         self.unreceived_by_name: Counter[str] = Counter()
         self._queues: dict[Topic, dict[str, OrderedDict[int, Message]]] = {}
@@ -99,6 +110,8 @@ class MessageBuffer(dict[int, Message]):
         self[message.key] = self.by_topic.setdefault(topic, {})[message.key] = message
         if message.message_id and self.by_id.get((*topic, message.message_id), message).key <= message.key:
             self.by_id[*topic, message.message_id] = message
+        if message.business_id:
+            self.by_business_id.setdefault(message.business_id, {})[message.key] = message
         for queue in self._queues.get(topic, {}).values():
             queue[message.key] = message
         self._count(message, 1)
@@ -116,6 +129,8 @@ class MessageBuffer(dict[int, Message]):
         full_id = (*topic, message.message_id)
         if self.by_id.get(full_id) is message:
             del self.by_id[full_id]
+        if message.business_id:
+            discard(self.by_business_id, message.business_id, key)
         if topic not in self.by_topic:
             self._queues.pop(topic, None)
         for queue in self._queues.get(topic, {}).values():

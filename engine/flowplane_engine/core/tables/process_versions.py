@@ -166,6 +166,7 @@ class ProcessVersions(Mapping[int, Process]):
         process.resource_name = row.resource_name
         process.copies_collections = row.copies_collections
         process.adopts_correlation_key = row.adopts_correlation_key
+        process.passes_business_ids = row.passes_business_ids
         process.former_id = row.former_id
         process.imported_key = row.imported_key
         process.start_messages = row.start_messages

@@ -35,7 +35,9 @@ class RareValues(Generic[_Instance]):
         "ends_after",
         "former",
         "kept",
+        "lacks_business_id",
         "listening",
+        "locks_business_id",
         "loop",
         "noted_changes",
         "open_joins",
@@ -56,7 +58,9 @@ class RareValues(Generic[_Instance]):
         self.ends_after: tuple[str, ...] = ()
         self.former: tuple[str, int] | None = None
         self.kept: dict[int, _Instance] = NO_INSTANCES
+        self.lacks_business_id: bool = False
         self.listening: Listening | None = None
+        self.locks_business_id: bool = False
         self.loop: LoopProgress | None = None
         self.noted_changes: dict[str, bool] | None = None
         self.open_joins: dict[tuple[Element, int], list[int]] | None = None
@@ -153,6 +157,15 @@ class RareFields(Generic[_Instance]):
             self._provide_values().kept = value
 
     @property
+    def lacks_business_id(self) -> bool:
+        return self.rare_fields is not None and self.rare_fields.lacks_business_id
+
+    @lacks_business_id.setter
+    def lacks_business_id(self, value: bool) -> None:
+        if value or self.rare_fields is not None:
+            self._provide_values().lacks_business_id = value
+
+    @property
     def listening(self) -> Listening | None:
         return None if self.rare_fields is None else self.rare_fields.listening
 
@@ -160,6 +173,15 @@ class RareFields(Generic[_Instance]):
     def listening(self, value: Listening | None) -> None:
         if value is not None or self.rare_fields is not None:
             self._provide_values().listening = value
+
+    @property
+    def locks_business_id(self) -> bool:
+        return self.rare_fields is not None and self.rare_fields.locks_business_id
+
+    @locks_business_id.setter
+    def locks_business_id(self, value: bool) -> None:
+        if value or self.rare_fields is not None:
+            self._provide_values().locks_business_id = value
 
     @property
     def loop(self) -> LoopProgress | None:

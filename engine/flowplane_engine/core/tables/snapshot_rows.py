@@ -70,6 +70,7 @@ class ProcessRow(_Row):
     adopts_correlation_key: bool = False
     former_id: str = ""
     imported_key: int = 0
+    passes_business_ids: bool = False
 
 
 class InstanceRow(_Row):
@@ -102,6 +103,8 @@ class InstanceRow(_Row):
     resumed_at: int = 0
     work_delay: Delay | None = None
     former: tuple[str, int] | None = None
+    locks_business_id: bool = False
+    lacks_business_id: bool = False
 
 
 class JobRow(_Row, tag_field="kind", tag=1):
@@ -144,6 +147,7 @@ class MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
     name: str
     correlation_key: str
     opened_at: int = 0
+    business_id: str = ""
 
 
 class SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
@@ -203,6 +207,7 @@ class MessageRow(_Row):
     received_by: tuple[str, ...]
     traceparent: str = ""
     ttl_ms: int | None = None
+    business_id: str = ""
 
 
 class PartitionRow(_Row):

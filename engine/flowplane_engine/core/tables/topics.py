@@ -20,6 +20,7 @@ class _Subscription(Protocol):
     key: int
     name: str
     correlation_key: str
+    business_id: str
 
     @property
     def process_id(self) -> str: ...
@@ -60,18 +61,25 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
             if not queues:
                 del self._queues[topic]
 
-    def by_process(self, topic: Topic) -> Mapping[str, OrderedDict[int, _S]]:
-        """Return a topic's subscriptions by process, the oldest first. Processes are ordered by their oldest one."""
-        queues = self._queues.get(topic)
+    def select(self, topic: Topic, business_id: str) -> Mapping[int, _S]:
+        """Return the subscriptions that a message with this business id, or with none, can reach."""
+        subscriptions = self.get(topic, {})
+        if not business_id:
+            return subscriptions
+        return {key: it for key, it in subscriptions.items() if it.business_id == business_id}
+
+    def by_process(self, topic: Topic, business_id: str = "") -> Mapping[str, OrderedDict[int, _S]]:
+        """Like `select`, but by process, the oldest first. Processes are ordered by their oldest subscription."""
+        queues = None if business_id else self._queues.get(topic)
         if queues is None:
             queues = {}
-            subscriptions = self.get(topic, {})
+            subscriptions = self.select(topic, business_id) if business_id else self.get(topic, {})
             keys: Iterable[int] = subscriptions
             if self._is_by_key:
                 keys = sorted(subscriptions)
             for key in keys:
                 queues.setdefault(subscriptions[key].process_id, OrderedDict())[key] = subscriptions[key]
-            if len(subscriptions) > FEW_ENTRIES:
+            if len(subscriptions) > FEW_ENTRIES and not business_id:
                 self._queues[topic] = queues
         return dict(sorted(queues.items(), key=lambda item: next(iter(item[1]))))
 

@@ -19,6 +19,7 @@ from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
 from flowplane_engine.core.records.requests import Subscribe, TellBacklog
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.instances import MessageSubscription
+from flowplane_engine.core.tables.message_buffer import reaches
 from flowplane_engine.core.waits.backlog_expiries import BacklogExpiries
 from flowplane_engine.core.waits.delayed import find_beginning, list_available
 from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
@@ -162,12 +163,14 @@ class Backlogs:
             self.postpone(key, message)
         return _includes(self._state.backlogs[key], message)
 
-    def has_only_standing(self, topic: Topic) -> bool:
-        """Return whether a topic has subscriptions, and all of them have a backlog that stands still."""
+    def has_only_standing(self, topic: Topic, business_id: str) -> bool:
+        """Return whether a message has subscriptions, and all of them have a backlog that stands still."""
         state = self._state
-        if topic not in state.message_subscriptions and topic not in state.remote_subscriptions:
+        local = state.message_subscriptions.select(topic, business_id)
+        remote = state.remote_subscriptions.select(topic, business_id)
+        if not local and not remote:
             return False
-        keys = chain(state.message_subscriptions.get(topic, ()), state.remote_subscriptions.get(topic, ()))
+        keys = chain(local, remote)
         return all(key in state.backlogs and not self.is_moving(key) for key in keys)
 
     def is_moving(self, key: int) -> bool:
@@ -183,7 +186,9 @@ class Backlogs:
             if (backlog.name, backlog.correlation_key) != topic or not _includes(backlog, message):
                 continue
             subscription = self._find_subscription(backlog)
-            if subscription is not None and subscription.process_id not in message.received_by:
+            if subscription is None or not reaches(message, subscription.business_id):
+                continue
+            if subscription.process_id not in message.received_by:
                 keys.append(key)
         return keys
 

@@ -132,7 +132,7 @@ class EventCatcher:
             case EventType.MESSAGE:
                 name: str = event.name.evaluate(context, "string")
                 correlation_key = as_text(event.correlation_key.evaluate(context, "string", "number"))
-                return lambda key, owner_key: MessageSubscribed(key, owner_key, index, name, correlation_key, opened_at)
+                return partial(self._subscribe, index, name, correlation_key, opened_at)
             case EventType.SIGNAL:
                 signal: str = event.name.evaluate(context, "string")
                 since = opened_at
@@ -159,6 +159,12 @@ class EventCatcher:
         if delay is not None:
             self._tokens.moments.computed_delays[key] = delay
         return TimerStarted(key, owner_key, element.index, *schedule)
+
+    def _subscribe(
+        self, index: int, name: str, correlation_key: str, opened_at: int, key: int, owner_key: int
+    ) -> MessageSubscribed:
+        business_id = self._state.instances[owner_key].find_business_id() if correlation_key else ""
+        return MessageSubscribed(key, owner_key, index, name, correlation_key, opened_at, business_id)
 
     def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
         """Open the planned subscriptions and timers."""

@@ -55,10 +55,12 @@ def list_available(
     """Return the messages after a key that a subscription can get, as `State.list_buffered` does."""
     state = tokens.state
     topic = (subscription.name, subscription.correlation_key)
+    process_id = subscription.process_id
+    own_id = subscription.business_id
     at = find_beginning(state, subscription)
     if subscription.key in state.backlogs:
         # It is also owed a message without a time to live from its first millisecond.
-        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at - 1)
+        return state.list_buffered(process_id, topic, after=after, count=count, at=at - 1, business_id=own_id)
     if isinstance(subscription, Subscribe):
         cause = subscription.cause
         if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):
@@ -67,9 +69,9 @@ def list_available(
         cause = find_cause(tokens, subscription)
     last_key = cause or after
     if partition_of_key(last_key) != state.partition:
-        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at)
+        return state.list_buffered(process_id, topic, after=after, count=count, at=at, business_id=own_id)
     # A message without a time to live may have followed within the same millisecond.
-    messages = state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at - 1)
+    messages = state.list_buffered(process_id, topic, after=after, count=count, at=at - 1, business_id=own_id)
     return (it for it in messages if it.expires_at > at or (it.ttl_ms == 0 and it.key > last_key))
 
 

@@ -93,7 +93,7 @@ def take_room_report(tokens: Tokens, report: MarkFull) -> None:
         tokens.emit(RemoteSubscribed(replace(subscription, is_full=report.is_full)))
 
 
-def find_full_receivers(state: State, topic: Topic) -> dict[str, int]:
+def find_full_receivers(state: State, topic: Topic, business_id: str) -> dict[str, int]:
     """Return by process the subscriptions of full trees that a new message would go to.
 
     Raises:
@@ -101,7 +101,7 @@ def find_full_receivers(state: State, topic: Topic) -> dict[str, int]:
     """
     receivers: dict[str, MessageSubscription | Subscribe] = {}
     for subscriptions in (state.remote_subscriptions, state.message_subscriptions):
-        for process_id, queue in subscriptions.by_process(topic).items():
+        for process_id, queue in subscriptions.by_process(topic, business_id).items():
             # The message passes over a subscription that holds its only message already.
             for key in queue:
                 receivers[process_id] = queue[key]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.flow.business_ids import may_start
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -33,7 +34,7 @@ def find_spared_room(tokens: Tokens) -> int:
 
 
 def check_message(
-    tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool, is_queued: bool = False
+    tokens: Tokens, topic: Topic, business_id: str, variables: bytes, *, is_kept: bool, is_queued: bool = False
 ) -> dict[str, int] | None:
     """Raise `CommandRejected` if a message does not fit into the memory or the quota.
 
@@ -44,19 +45,23 @@ def check_message(
     state = tokens.state
     memory_limits = tokens.budgets.memory_limits
     full = None
-    if topic in state.message_subscriptions or topic in state.remote_subscriptions:
+    is_awaited = topic in state.message_subscriptions or topic in state.remote_subscriptions
+    if is_awaited and business_id:
+        is_awaited = bool(_list_waiting(state, topic, business_id))
+    if is_awaited:
         remote_receivers = state.remote_subscriptions.get(topic)
         if state.suspended or (remote_receivers and _may_be_full(remote_receivers)):
-            full = find_full_receivers(state, topic)
-            if full and _are_all_receivers(state, topic, full):
-                _check_buffering(tokens, topic, is_kept=True)
+            full = find_full_receivers(state, topic, business_id)
+            if full and _list_waiting(state, topic, business_id) == full.keys():
+                _check_buffering(tokens, topic, business_id, is_kept=True)
         if is_queued:
-            _check_buffering(tokens, topic, is_kept=True, why="The instance that waits for this message is held up")
+            why = "The instance that waits for this message is held up"
+            _check_buffering(tokens, topic, business_id, is_kept=True, why=why)
         if tokens.cells.full_outboxes:
-            _check_outboxes(tokens, topic)
+            _check_outboxes(tokens, topic, business_id)
         if memory_limits.max_growth is not None:
-            local = state.message_subscriptions.by_process(topic)
-            remote = state.remote_subscriptions.by_process(topic)
+            local = state.message_subscriptions.by_process(topic, business_id)
+            remote = state.remote_subscriptions.by_process(topic, business_id)
             ends_wait = any(next(iter(queue.values())).is_once for queue in local.values())
             ends_wait |= any(next(iter(queue.values())).is_once for queue in remote.values())
             size = len(variables) - len(NO_VARIABLES) + is_kept * MESSAGE_BYTES
@@ -64,17 +69,17 @@ def check_message(
                 size += BYTES_OF_NEW_WORK
             memory_limits.check_growth(size)
     else:
-        _check_buffering(tokens, topic, is_kept=is_kept)
+        _check_buffering(tokens, topic, business_id, is_kept=is_kept)
     return full
 
 
-def _are_all_receivers(state: State, topic: Topic, full: dict[str, int]) -> bool:
-    waiting = {*state.message_subscriptions.by_process(topic), *state.remote_subscriptions.by_process(topic)}
-    return waiting == full.keys()
+def _list_waiting(state: State, topic: Topic, business_id: str) -> set[str]:
+    local = state.message_subscriptions.by_process(topic, business_id)
+    return {*local, *state.remote_subscriptions.by_process(topic, business_id)}
 
 
 def _check_buffering(
-    tokens: Tokens, topic: Topic, *, is_kept: bool, why: str = "No instance waits for this message"
+    tokens: Tokens, topic: Topic, business_id: str, *, is_kept: bool, why: str = "No instance waits for this message"
 ) -> None:
     """Raise `CommandRejected` if there is no room for a message that no running instance takes now."""
     state = tokens.state
@@ -83,7 +88,7 @@ def _check_buffering(
     started = [
         process_id
         for process_id in state.message_starts.get(name, ())
-        if not state.find_holder(process_id, correlation_key)
+        if may_start(state, process_id, correlation_key, business_id)
     ]
     tokens.budgets.check_start(*started)
     if not is_kept or started:
@@ -107,10 +112,10 @@ def _may_be_full(receivers: dict[int, Subscribe]) -> bool:
     return len(receivers) > 1 or next(iter(receivers.values())).is_full
 
 
-def _check_outboxes(tokens: Tokens, topic: Topic) -> None:
+def _check_outboxes(tokens: Tokens, topic: Topic, business_id: str) -> None:
     """A subscription that takes every message could fill an outbox without end."""
     cells = tokens.cells
-    for queue in tokens.state.remote_subscriptions.by_process(topic).values():
+    for queue in tokens.state.remote_subscriptions.by_process(topic, business_id).values():
         receiver = next(iter(queue.values()))
         if not receiver.is_once and partition_of_key(receiver.key) in cells.full_outboxes:
             cells.check_outboxes()

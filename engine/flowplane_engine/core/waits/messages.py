@@ -12,6 +12,7 @@ from __future__ import annotations
 from itertools import filterfalse, islice
 from typing import TYPE_CHECKING, NamedTuple
 
+from flowplane_engine.core.flow.business_ids import check_one_home, choose_for_message, may_start
 from flowplane_engine.core.flow.command_limits import find_excess, has_room
 from flowplane_engine.core.flow.savepoints import block_receiver, contain, take_savepoint
 from flowplane_engine.core.flow.tracing import clean_traceparent
@@ -31,7 +32,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.records.requests import DeliverMessage, ReportDrop, ReturnMessage, Subscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.state.formats import BUSINESS_ID_FORMAT, OUTAGES_FORMAT, check_format, require_format
 from flowplane_engine.core.tables.holds import find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, check_not_suspended
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
@@ -43,6 +44,7 @@ from flowplane_engine.core.waits.kept_arrivals import check_direct_message, chec
 from flowplane_engine.core.waits.left_messages import leave_if_decided
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
+from flowplane_engine.core.waits.queued_starts import find_next_start
 from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
 
 if TYPE_CHECKING:
@@ -50,7 +52,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.core.tables.topics import Topic
     from flowplane_engine.core.waits.catching import EventCatcher
     from flowplane_engine.languages.bpmn.graph import Element
 
@@ -79,7 +80,15 @@ class MessageBroker:
         self._retention = catcher.retention
 
     def publish(
-        self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
+        self,
+        name: str,
+        correlation_key: str,
+        variables: bytes,
+        ttl_ms: int,
+        message_id: str,
+        traceparent: str,
+        *,
+        business_id: str,
     ) -> int:
         """Publish and correlate a message, and return its key.
 
@@ -87,6 +96,8 @@ class MessageBroker:
             CommandRejected: a message with this id is still kept, or there is no room for it or its variables.
         """
         state = self._state
+        if business_id:
+            self._check_business_id(name, correlation_key, business_id)
         if message_id:
             state.pages.load_named("messages", name, correlation_key, message_id)
         earlier = state.messages.by_id.get((name, correlation_key, message_id))
@@ -96,16 +107,16 @@ class MessageBroker:
                 f"A message {name!r} with the id {message_id!r} and the same correlation key has been published "
                 "already and has not expired.",
             )
-        state.pages.load_subscribers((name, correlation_key))
+        state.pages.load_subscribers((name, correlation_key), business_id)
         is_kept = ttl_ms > 0 or self._retention.is_stalled
-        is_queued = bool(state.backlogs) and self.backlogs.has_only_standing((name, correlation_key))
+        is_queued = bool(state.backlogs) and self.backlogs.has_only_standing((name, correlation_key), business_id)
         full_receivers = check_message(
-            self._tokens, (name, correlation_key), variables, is_kept=is_kept, is_queued=is_queued
+            self._tokens, (name, correlation_key), business_id, variables, is_kept=is_kept, is_queued=is_queued
         )
         # One instance of each process gets it.
         processes = {
-            *state.message_subscriptions.by_process((name, correlation_key)),
-            *state.remote_subscriptions.by_process((name, correlation_key)),
+            *state.message_subscriptions.by_process((name, correlation_key), business_id),
+            *state.remote_subscriptions.by_process((name, correlation_key), business_id),
             *state.message_starts.get(name, ()),
         }
         message = self._add(
@@ -116,6 +127,7 @@ class MessageBroker:
             ttl_ms=ttl_ms,
             message_id=message_id,
             traceparent=traceparent,
+            business_id=business_id,
         )
         if full_receivers:
             for process_id, key in full_receivers.items():
@@ -125,6 +137,11 @@ class MessageBroker:
         if ttl_ms <= 0:
             self.expire(message)
         return message.key
+
+    def _check_business_id(self, name: str, correlation_key: str, business_id: str) -> None:
+        max_format = self._tokens.host.find_common_format()
+        check_format(self._state, BUSINESS_ID_FORMAT, max_format, "Messages with a business id")
+        check_one_home(self._state, name, correlation_key, business_id)
 
     def expire(self, message: Message) -> None:
         """Drop a message whose time is over, unless a delayed subscription or a backlog may need it."""
@@ -139,12 +156,16 @@ class MessageBroker:
                 return
         self._tokens.emit(MessageExpired(message.key))
 
-    def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
+    def correlate_now(
+        self, name: str, correlation_key: str, variables: bytes, traceparent: str, business_id: str
+    ) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
         state = self._state
         topic = (name, correlation_key)
-        state.pages.load_subscribers(topic)
-        local = state.message_subscriptions.by_process(topic)
+        if business_id:
+            self._check_business_id(name, correlation_key, business_id)
+        state.pages.load_subscribers(topic, business_id)
+        local = state.message_subscriptions.by_process(topic, business_id)
         if state.suspended or state.stopped or self._turns.may_be_behind():
             # The caller needs the outcome now, so the message cannot be kept.
             for subscriptions in local.values():
@@ -153,14 +174,16 @@ class MessageBroker:
         waiting = set(local)
         remote = {
             process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
-            for process_id, keys in state.remote_subscriptions.by_process(topic).items()
+            for process_id, keys in state.remote_subscriptions.by_process(topic, business_id).items()
             if process_id not in waiting
         }
         processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
         if not processes and not remote:
             return Correlation(0, [], [])
-        check_message(self._tokens, topic, variables, is_kept=False)
-        message = self._add(name, correlation_key, variables, len(processes), traceparent=traceparent)
+        check_message(self._tokens, topic, business_id, variables, is_kept=False)
+        message = self._add(
+            name, correlation_key, variables, len(processes), traceparent=traceparent, business_id=business_id
+        )
         instance_keys = self._offer(message, processes, can_wait=False)
         self._tokens.emit(MessageExpired(message.key))
         return Correlation(message.key, instance_keys, list(remote.values()))
@@ -255,9 +278,12 @@ class MessageBroker:
         ttl_ms: int = 0,
         message_id: str = "",
         traceparent: str,
+        business_id: str = "",
     ) -> Message:
         if excess := find_excess(variables, receivers):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
+        if business_id:
+            require_format(self._tokens, BUSINESS_ID_FORMAT, BUSINESS_ID_FORMAT)
         key = self._state.next_key()
         ttl_ms = max(ttl_ms, 0)
         expires_at = self._state.now + ttl_ms
@@ -267,7 +293,9 @@ class MessageBroker:
         else:
             traceparent = ""
         self._tokens.emit(
-            MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent, ttl_ms)
+            MessagePublished(
+                key, name, correlation_key, variables, expires_at, message_id, traceparent, ttl_ms, business_id
+            )
         )
         return self._state.messages[key]
 
@@ -283,7 +311,7 @@ class MessageBroker:
         topic = (message.name, message.correlation_key)
         if can_wait and (state.backlogs or state.stopped or topic in state.remote_subscriptions):
             processes = processes - self._enqueue(message, processes)
-        for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
+        for process_id, subscriptions in state.message_subscriptions.by_process(topic, message.business_id).items():
             if process_id not in processes:
                 continue
             for subscription in subscriptions.values():
@@ -292,7 +320,7 @@ class MessageBroker:
                 if (receivers := self._correlate(message, subscription, can_wait=can_wait)) != []:
                     instance_keys += receivers or ()
                     break
-        for process_id, remote in state.remote_subscriptions.by_process(topic).items():
+        for process_id, remote in state.remote_subscriptions.by_process(topic, message.business_id).items():
             if process_id not in processes:
                 continue
             if first := next((it for it in remote.values() if not self._has_missed(it, message.expires_at)), None):
@@ -307,7 +335,7 @@ class MessageBroker:
         topic = (message.name, message.correlation_key)
         receivers: dict[str, MessageSubscription | Subscribe] = {}
         for subscriptions in (self._state.remote_subscriptions, self._state.message_subscriptions):
-            for process_id, queue in subscriptions.by_process(topic).items():
+            for process_id, queue in subscriptions.by_process(topic, message.business_id).items():
                 if first := next((it for it in queue.values() if not self._leaves(it, message)), None):
                     receivers[process_id] = first
         queued = set()
@@ -381,18 +409,18 @@ class MessageBroker:
             message.traceparent,
             max(message.published_at, min(subscription.opened_at or self._state.now, self._state.now)),
             message.expires_at,
+            business_id=message.business_id,
         )
 
     def _start_instance(self, message: Message, start: Element) -> list[int]:
-        """Start an instance, unless one started by the same correlation key is still running."""
+        """Start an instance, unless a running one locks the message's correlation key or its business id."""
         process = start.process
-        is_locked = self._state.find_holder(process.id, message.correlation_key)
-        if process.id in message.received_by or is_locked:
+        is_free = may_start(self._state, process.id, message.correlation_key, message.business_id)
+        if process.id in message.received_by or not is_free:
             return []
         self._mark_received(message, process.id)
         before = len(self._tokens.events)
-        # In Camunda 7, the business key is the correlation key of the instance's later messages.
-        business_id = message.correlation_key if process.adopts_correlation_key else ""
+        business_id = choose_for_message(process, message.correlation_key, message.business_id)
         started = self._catcher.start_instance(
             start, message.variables, message.correlation_key, message.traceparent, business_id
         )
@@ -419,18 +447,21 @@ class MessageBroker:
         while tokens.released_keys:
             self._start_next(*tokens.released_keys.popleft())
 
-    def _start_next(self, process_id: str, correlation_key: str, released_at: int) -> None:
-        """Start an instance with the oldest message that has waited for a correlation key."""
+    def _start_next(self, process_id: str, correlation_key: str, business_id: str, released_at: int) -> None:
+        """Start an instance with the oldest message that has waited for a correlation key, and for a business id."""
         state = self._state
         latest = state.latest.get(process_id)
         if latest is None:
             return
-        found = [self._find_next_start(process_id, (it, correlation_key), released_at) for it in latest.start_messages]
-        if message := min(filter(None, found), key=lambda buffered: buffered.key, default=None):
+        while message := find_next_start(state, latest, correlation_key, business_id, released_at):
             time = max(released_at, message.published_at)
             for key in self._start_instance(message, state.message_starts[message.name][process_id]):
                 if time < state.now:
                     self._tokens.moments[key] = Moment(time, message.key)
+            if message.correlation_key == correlation_key:
+                correlation_key = ""
+            if choose_for_message(latest, message.correlation_key, message.business_id) == business_id:
+                business_id = ""
 
     def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
         for message in self._buffered_for(subscription, portion, after):
@@ -481,15 +512,6 @@ class MessageBroker:
             self.backlogs.end(key)
         return True
 
-    def _find_next_start(self, process_id: str, topic: Topic, at: int) -> Message | None:
-        """Return the oldest message that was published while the process had a start event for it."""
-        state = self._state
-        first = next(state.list_buffered(process_id, topic, at=at), None)
-        after = state.starts_after[process_id][topic[0]]
-        if first is None or first.key > after:
-            return first
-        return next(state.list_buffered(process_id, topic, after=after, at=at), None)
-
     def _buffered_for(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> Iterable[Message]:
@@ -504,6 +526,7 @@ class MessageBroker:
         if wait.key in self._state.waits:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
             request.opened_at = wait.opened_at or self._state.now
+            request.business_id = wait.business_id
             request.cause = find_cause(self._tokens, wait)
             if self._tokens.cells.has_other_cells:
                 request.instances = wait.owner.process_instance.key, wait.owner.root.key
@@ -542,8 +565,8 @@ class MessageBroker:
             return
         if state.format >= OUTAGES_FORMAT:
             topic = (delivery.name, delivery.correlation_key)
-            state.pages.load_subscribers(topic)
-            successors = state.message_subscriptions.by_process(topic).get(delivery.process_id)
+            state.pages.load_subscribers(topic, delivery.business_id)
+            successors = state.message_subscriptions.by_process(topic, delivery.business_id).get(delivery.process_id)
             for successor in islice(successors.values() if successors else (), FEW_ENTRIES):
                 if self._has_missed(successor, delivery.expires_at) or self._is_served(successor, delivery.message_key):
                     continue
@@ -630,7 +653,7 @@ class MessageBroker:
         self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
         if self._turns.lending.is_recalled(delivery.message_key):
             return
-        self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
+        self._state.pages.load_subscribers((delivery.name, delivery.correlation_key), delivery.business_id)
         self._offer(self._buffer_again(delivery), {delivery.process_id})
 
     def _buffer_again(self, delivery: DeliverMessage) -> Message:

@@ -159,12 +159,14 @@ class Call:
     Attributes:
         returns_all_variables: all its variables come back, not only those that output mappings name.
         passes_all_variables: it gets everything that the call activity sees, not only what input mappings create.
+        business_id: gives its business id, in place of the caller's.
     """
 
     process_id: Expression
     returns_all_variables: bool = True
     passes_all_variables: bool = True
     binding: Binding | None = None
+    business_id: Expression | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -318,6 +320,7 @@ class Process:
         start_form_id: the form that its start event without a trigger links.
         copies_collections: its calls always pass their output collections on (`core.execution.calls`).
         adopts_correlation_key: the key of a message that starts an instance becomes its business key.
+        passes_business_ids: its calls follow their `business_id`, which releases before 1.10.0 have ignored.
         former_id: the id that an imported version had in Camunda 7.
         imported_key: the key of the imported version that it is or follows, or 0 (`core.imports.forms`).
         may_read: the answers of `may_process_read` so far, by the names of variables.
@@ -347,6 +350,7 @@ class Process:
     may_read: dict[str, bool] = field(default_factory=dict)
     copies_collections: bool = False
     adopts_correlation_key: bool = False
+    passes_business_ids: bool = False
     former_id: str = ""
     imported_key: int = 0
     warnings: list[ModelWarning] = field(default_factory=list)
@@ -358,6 +362,11 @@ class Process:
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
     is_camunda7: bool = False
+
+    @property
+    def has_business_ids(self) -> bool:
+        """Whether any of its calls sets a business id."""
+        return any(it is not None and it.call is not None and it.call.business_id is not None for it in self.elements)
 
     @property
     def has_job_priorities(self) -> bool:

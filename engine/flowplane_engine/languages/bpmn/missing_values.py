@@ -30,8 +30,14 @@ _USE_PLACEHOLDER: Final = 'write "{{secrets.NAME}}" in the input of a connector'
 _REASONS: Final = {
     "camunda.vars.": "the cluster has no such variable yet: create it before it is needed",
     "camunda.secrets.": f"expressions cannot read secrets: {_USE_PLACEHOLDER}",
-    "camunda.processInstance.": "expressions cannot read an instance's properties: let a worker set a variable",
+    "camunda.processInstance.": "an instance has only a key and a businessId",
 }
+_INSTANCE_PATHS: Final = (
+    "camunda.processInstance",
+    "camunda.processInstance.key",
+    "camunda.processInstance.businessId",
+)
+_TRIGGER_PARTS: Final = ("condition", "timeCycle", "timeDate", "timeDuration")
 _CONNECTOR_REASONS: Final = _REASONS | {"secrets.": f"a secret is not a variable: {_USE_PLACEHOLDER}"}
 # Their results become workflow data, or go to a webhook's caller.
 _WITHOUT_SECRETS: Final = re.compile(
@@ -39,7 +45,7 @@ _WITHOUT_SECRETS: Final = re.compile(
 )
 
 
-def list_missing_names(expression: str, *, is_connector: bool = False) -> Iterator[str]:
+def list_missing_names(expression: str, *, is_connector: bool = False, has_instance: bool = True) -> Iterator[str]:
     """Describe the platform's names that a FEEL text reads. Each text follows the element's name."""
     if "camunda" not in expression and not is_connector:
         return
@@ -47,6 +53,10 @@ def list_missing_names(expression: str, *, is_connector: bool = False) -> Iterat
     own_names = set(_OWN_NAME.findall(code.replace("`", "")))
     for written in _QUOTED_PATH.findall(code):
         path = "".join(written.replace("`", "").split())
+        if path in _INSTANCE_PATHS:
+            if not has_instance and "camunda" not in own_names:
+                yield f"reads {path}, which is null because this expression is evaluated outside of any instance"
+            continue
         for start, reason in (_CONNECTOR_REASONS if is_connector else _REASONS).items():
             if f"{path}.".startswith(start) and "." in path and path.partition(".")[0] not in own_names:
                 yield f"reads {shorten(path, _MAX_PATH_LENGTH)}, which is null because {reason}"
@@ -75,12 +85,16 @@ def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Itera
     job_types = [document.attribute(it, "type") for it in document.extensions(owner, "taskDefinition")]
     is_webhook = document.read_properties(owner).get("inbound.type") == WEBHOOK_TYPE
     is_connector = is_webhook or REST_TYPE in job_types or AGENT_TYPE in job_types
+    is_trigger = document.kind(owner) == "startEvent" and document.kind(owner.getparent()) == "process"
     for xml in parts:
         setting = (xml.get("key") or xml.get("name", "")) if is_connector and "value" in xml.attrib else ""
         for text in _list_texts(xml):
             # A connector also evaluates its expressions without the "=".
-            if text.startswith("=") or setting.endswith(("Expression", "Condition", "Locator")):
-                yield from list_missing_names(text, is_connector=is_connector)
+            is_of_connector = setting.endswith(("Expression", "Condition", "Locator"))
+            if text.startswith("=") or is_of_connector:
+                precedes_instance = is_trigger and document.kind(xml) in _TRIGGER_PARTS
+                has_instance = not (is_of_connector or precedes_instance)
+                yield from list_missing_names(text, is_connector=is_connector, has_instance=has_instance)
             for placeholder in _OTHER_PLACEHOLDER.findall(text):
                 yield f"has the placeholder {shorten(placeholder)}, which stays plain text: {_USE_PLACEHOLDER}"
             if _WITHOUT_SECRETS.fullmatch(setting) and (secret := _find_secret(text)):

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from flowplane_engine.languages.feel import arithmetic, syntax
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
 from flowplane_engine.languages.feel.functions import FUNCTIONS, compile_call
@@ -212,6 +214,11 @@ class Compiler:
 
     def property(self, node: syntax.Property) -> Evaluate:
         subject, name, location = self.compile(node.subject), node.name, self._location(node)
+        # These paths cannot reach the instance's key, so they do not count in `CHANCE`.
+        if _is_platform(node.subject) and name != INSTANCE_NAME:
+            subject = _read_cluster
+        elif name == "businessId" and _is_instance(node.subject):
+            subject = partial(_read_without_key, subject)
 
         def evaluate(frame: Frame) -> Any:
             value = subject(frame)
@@ -329,6 +336,7 @@ class Compiler:
 
 
 PLATFORM_NAME = "camunda"
+INSTANCE_NAME = "processInstance"
 _NOTHING = object()
 
 
@@ -342,7 +350,30 @@ def _look_up(frame: Frame, name: str) -> Any:
     return _NOTHING
 
 
+def _is_platform(node: syntax.Node) -> bool:
+    return type(node) is syntax.Name and node.name == PLATFORM_NAME
+
+
+def _is_instance(node: syntax.Node) -> bool:
+    return type(node) is syntax.Property and node.name == INSTANCE_NAME and _is_platform(node.subject)
+
+
 def _read_platform(frame: Frame) -> Any:
+    context = frame.context
+    if context.instance is None or _look_up(frame, PLATFORM_NAME) is not _NOTHING:
+        return _read_cluster(frame)
+    CHANCE.read_keys += 1
+    return {**(context.platform or {}), INSTANCE_NAME: context.instance.describe_process_instance()}
+
+
+def _read_without_key(read_instance: Evaluate, frame: Frame) -> Any:
+    read_keys = CHANCE.read_keys
+    instance = read_instance(frame)
+    CHANCE.read_keys = read_keys
+    return instance
+
+
+def _read_cluster(frame: Frame) -> Any:
     value = _look_up(frame, PLATFORM_NAME)
     if value is not _NOTHING:
         return value

@@ -32,6 +32,7 @@ class Context:
         "clock_zone",
         "depth",
         "host",
+        "instance",
         "notes",
         "now_ms",
         "pattern_seconds",
@@ -69,6 +70,8 @@ class Context:
         self.notes: list[str] = []
         # The `Host` of JUEL, through which its expressions reach the running instance.
         self.host: Any = None
+        # The element instance, if there is one, whose process instance FEEL reads as `camunda.processInstance`.
+        self.instance: Any = None
 
     @property
     def context(self) -> Context:

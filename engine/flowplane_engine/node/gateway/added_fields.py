@@ -41,6 +41,7 @@ ADDED_FIELDS: Final = {
         # These are the parts of one `JobResult`. Protocol buffers merge a message that is sent several times.
         AddedField("result", 3, "bytes", is_repeated=True),
         AddedField("jobLeaseToken", 1020, "string"),
+        AddedField("assignedBusinessId", 1030, "string"),
     ],
     "FailJobRequest": [AddedField("jobLeaseToken", 1020, "string")],
     "ThrowErrorRequest": [AddedField("jobLeaseToken", 1020, "string")],
@@ -51,6 +52,7 @@ ADDED_FIELDS: Final = {
         AddedField("runtimeInstructions", 8, "bytes", is_repeated=True),
         AddedField("tags", 9, "bytes", is_repeated=True),
         AddedField("businessId", 10, "bytes"),
+        AddedField("isKeyNew", 1030, "bool"),
     ],
     "CreateProcessInstanceResponse": [
         AddedField("tags", 6, "bytes", is_repeated=True),
@@ -74,6 +76,7 @@ ADDED_FIELDS: Final = {
     ],
     "ModifyProcessInstanceRequest": [AddedField("moveInstructions", 5, "bytes", is_repeated=True)],
     "ModifyProcessInstanceRequest.TerminateInstruction": [AddedField("elementId", 2, "bytes")],
+    "PublishMessageRequest": [AddedField("messageBusinessId", 1030, "string")],
 }
 
 ADDED_MESSAGES: Final = {

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.languages.bpmn.reading.activities import MAX_BUSINESS_ID_LENGTH
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
@@ -70,6 +71,13 @@ def _explain(error: msgspec.DecodeError, text: str) -> str:
 
 def _too_deep() -> Refused:
     return invalid_argument(TOO_DEEP)
+
+
+def check_business_id(business_id: str) -> str:
+    """Return the business id of a message or of a late assignment. Raises `Refused`."""
+    if not business_id.strip() or len(business_id) > MAX_BUSINESS_ID_LENGTH:
+        raise invalid_argument(f"A businessId needs 1 to {MAX_BUSINESS_ID_LENGTH} characters, and not only spaces.")
+    return business_id
 
 
 def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:

@@ -3,6 +3,8 @@
 No key moves when a cluster grows. A start visits its key's homes in the order in which they were added. A home answers
 a repeat, and passes a new key on once it has logged that it takes no such keys. So only one home can take a key, and
 every repeat gets there. A start skips the earlier homes once their keys from before the growth have expired.
+
+Once business ids have been made unique, the home of a start's business id is one more home of its key, and the last.
 """
 
 from __future__ import annotations
@@ -47,6 +49,9 @@ class Homes:
 
     def find_for_message(self, request: MessagePublication | MessageCorrelation, state: State) -> int | None:
         """Return a message's partition, or None if any will do, because the message can only start instances."""
+        if request.business_id and not request.correlation_key:
+            # No subscription takes such a message, but it may have to wait until its id is free.
+            return partition_of_message(request.business_id, self._first_count)
         if (
             request.correlation_key
             or (isinstance(request, MessagePublication) and request.message_id)

@@ -65,7 +65,7 @@ def _describe(worker: str, names: frozenset[str], engine: Engine, job: Job) -> A
     if instance.rare_fields or instance.top:
         # A called instance inherits the business id, but no tags.
         activated.tags = tuple(instance.tags)
-        activated.business_id = instance.root.business_id
+        activated.business_id = instance.find_business_id()
         if instance.top is not None:
             activated.root_key = instance.top.key
     return activated

@@ -21,6 +21,7 @@ class ActivatedJob(gateway_pb2.ActivatedJob):  # type: ignore[misc]
 
 class CompleteJobRequest(gateway_pb2.CompleteJobRequest):  # type: ignore[misc]
     result: MutableSequence[bytes]
+    assignedBusinessId: str
     jobLeaseToken: str
     def __init__(self, **fields: Any) -> None: ...
 
@@ -46,6 +47,7 @@ class UpdateJobTimeoutRequest(gateway_pb2.UpdateJobTimeoutRequest):  # type: ign
 
 class CreateProcessInstanceRequest(gateway_pb2.CreateProcessInstanceRequest):  # type: ignore[misc]
     runtimeInstructions: MutableSequence[bytes]
+    isKeyNew: bool
     tags: MutableSequence[bytes]
     businessId: bytes
     def __init__(self, **fields: Any) -> None: ...
@@ -58,6 +60,10 @@ class CreateProcessInstanceResponse(gateway_pb2.CreateProcessInstanceResponse): 
 class CreateProcessInstanceWithResultResponse(gateway_pb2.CreateProcessInstanceWithResultResponse):  # type: ignore[misc]
     tags: MutableSequence[bytes]
     businessId: bytes
+    def __init__(self, **fields: Any) -> None: ...
+
+class PublishMessageRequest(gateway_pb2.PublishMessageRequest):  # type: ignore[misc]
+    messageBusinessId: str
     def __init__(self, **fields: Any) -> None: ...
 
 class DeleteResourceRequest(gateway_pb2.DeleteResourceRequest):  # type: ignore[misc]

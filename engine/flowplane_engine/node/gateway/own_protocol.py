@@ -50,6 +50,13 @@ class Lookup(OwnMessage):
     key: int
 
 
+class IdAssignment(OwnMessage):
+    """Gives a running instance a business id."""
+
+    key: int
+    business_id: str
+
+
 class TimerFiring(OwnMessage):
     """Fires a timer early. With `is_job`, it does so as Camunda 7 executes a job. Releases before 1.9.0 skip that."""
 
@@ -302,6 +309,7 @@ class MessageCorrelation(OwnMessage):
     name: str
     correlation_key: str
     variables: bytes
+    business_id: str = ""
 
 
 class Receivers(OwnMessage):
@@ -409,6 +417,12 @@ class TimeZoneOutcome(OwnMessage):
     """What a change of the time zone does."""
 
     preview: ZonePreview
+
+
+class SettingValues(OwnMessage):
+    """Some of the settings of `core.commands.engine_settings`, by their names."""
+
+    values: dict[str, Any]
 
 
 class NewJobLimit(OwnMessage):

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from flowplane_engine.core.flow.business_ids import find_required_home
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
+from flowplane_engine.core.state.formats import BUSINESS_ID_FORMAT, check_format
 from flowplane_engine.core.waits.delayed import may_hide_subscription
 from flowplane_engine.node.errors import KeyPassedOn
 from flowplane_engine.node.gateway.homes import Homes
@@ -105,8 +107,63 @@ class ByKey(Home):
         return own.id if own.id <= node.growth.count_open() else FIRST_PARTITION
 
 
-class OfStart(Home):
-    """The home of a start's idempotency key, or any partition if it has none.
+class OfJobCompletion(ByKey):
+    """The partition of a job."""
+
+    def choose(self, router: Router, request: Any) -> int:
+        """See `Home`."""
+        if request.business_id:
+            _check_upgraded(router.node, "Late business ids")
+        return ByKey.choose(self, router, request)
+
+
+def _check_upgraded(node: Node, feature: str) -> None:
+    """Raise `CommandRejected` if a leader may run a release that would ignore a request's business id."""
+    # A missing node hides the common format, but a partition that has reached it proves it too.
+    newest = max(node.list_states(), key=lambda state: state.format)
+    check_format(newest, BUSINESS_ID_FORMAT, node.find_common_format(), feature)
+
+
+class OfBusinessId(Home):
+    """The home of a start's business id while the cluster keeps those unique, and otherwise any partition."""
+
+    def read_id(self, request: Any) -> str:
+        """Return the business id of the instance that a request starts, or ""."""
+        business_id: str = request.business_id
+        return business_id
+
+    def choose_freely(self, router: Router, request: Any) -> int:
+        """Return the partition of a start that needs no lock."""
+        return router.placement.choose()
+
+    def choose(self, router: Router, request: Any) -> int:
+        """See `Home`."""
+        business_id = self.read_id(request)
+        if business_id and (home := find_required_home(router.node.first_replica.state, business_id)):
+            return home
+        return self.choose_freely(router, request)
+
+    def is_direct(self, router: Router, partition: int, request: Any) -> bool:
+        """See `Home`."""
+        return not self._find_other_home(router, partition, request)
+
+    async def serve(self, arrival: Arrival) -> Any:
+        """See `Home`."""
+        if home := self._find_other_home(arrival.router, arrival.partition, arrival.request):
+            return await arrival.pass_on(home)
+        return await arrival.run()
+
+    def _find_other_home(self, router: Router, partition: int, request: Any) -> int:
+        """The node that has chosen this partition may not have known of the setting yet."""
+        business_id = self.read_id(request)
+        if not business_id:
+            return 0
+        home = find_required_home(router.node.replicas[partition].partition.engine.state, business_id)
+        return 0 if home == partition else home
+
+
+class OfStart(OfBusinessId):
+    """The home of a start's idempotency key, or that of `OfBusinessId` if it has none.
 
     A key is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
     because the nodes of an earlier release accept and ignore it.
@@ -116,22 +173,29 @@ class OfStart(Home):
         """See `Home`."""
         if key := IDEMPOTENCY_KEY.get():
             return router.homes.find_for_key(key)
+        if request.business_id:
+            return super().choose(router, request)
         return router.placement.choose()
 
     def is_direct(self, router: Router, partition: int, request: Any) -> bool:
-        """See `Home`. Only a cluster that has grown moves keys to further homes."""
+        """See `Home`. Only a growth or a business id moves a key to further homes."""
         if not IDEMPOTENCY_KEY.get():
-            return True
+            return not request.business_id or super().is_direct(router, partition, request)
+        if request.business_id:
+            return False
         state = router.node.replicas[partition].partition.engine.state
         return max(state.partitions, partition) <= router.node.layout.message_partitions
 
     async def serve(self, arrival: Arrival) -> Any:
         """See `Home`. This node calls the key's next home itself, so the client's node may run any release."""
+        if not IDEMPOTENCY_KEY.get():
+            return await super().serve(arrival)
         arrival.router.homes.prepare_for_key(arrival.partition)
         try:
             return await arrival.run()
         except KeyPassedOn as passed:
             next_home = passed.home
+            arrival.request.is_key_new = passed.is_last
         return await arrival.pass_on(next_home)
 
 
@@ -140,6 +204,8 @@ class OfMessage(Home):
 
     def choose(self, router: Router, request: Any) -> int:
         """See `Home`."""
+        if request.business_id:
+            _check_upgraded(router.node, "Messages with a business id")
         return router.homes.find_for_message(request, router.node.first_replica.state) or router.placement.choose()
 
     def is_direct(self, router: Router, partition: int, request: Any) -> bool:

@@ -42,6 +42,7 @@ route = make_router(FIRST_REST, scopes=(Scope.PUBLISH,), spread=Spread.OWN_CELL)
 class _MessageBody(BodyWithVariables):
     name: str
     correlation_key: str | int = ""
+    business_id: str = ""
 
 
 class _PublicationBody(_MessageBody):
@@ -61,6 +62,7 @@ class _ConditionsBody(BodyWithVariables):
 def _publish(request: RestRequest) -> Reply[dict[str, Any]]:
     body = request.read(_PublicationBody)
     message = MessagePublication(body.name, str(body.correlation_key), body.time_to_live, body.message_id, body.text)
+    message.business_id = body.business_id
     return request.call(publish_message, message).convert(_describe_publication)
 
 
@@ -76,7 +78,7 @@ def _correlate(request: RestRequest) -> Reply[dict[str, Any]]:
     asked directly.
     """
     body = request.read(_MessageBody)
-    message = MessageCorrelation(body.name, str(body.correlation_key), body.stored_variables)
+    message = MessageCorrelation(body.name, str(body.correlation_key), body.stored_variables, body.business_id)
     reply = follow(request.call(correlate_message, message), partial(_complete_receivers, request, message))
     return reply.convert(partial(_describe_correlation, message))
 
@@ -102,6 +104,8 @@ async def _ask_other_partitions(request: RestRequest, message: MessageCorrelatio
 def _describe_correlation(message: MessageCorrelation, receivers: Receivers) -> dict[str, Any]:
     if not receivers.instance_keys:
         reason = f"No instance takes the message {message.name!r} with the correlation key {message.correlation_key!r}"
+        if message.business_id:
+            reason += f" and the business id {message.business_id!r}"
         raise Refused(f"{reason} now. A published message can wait for one.", RpcStatus.NOT_FOUND)
     return {
         "messageKey": str(receivers.message_key),

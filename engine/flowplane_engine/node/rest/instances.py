@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.node.gateway.calls.instances import (
     activate_ad_hoc_elements,
+    assign_business_id,
     cancel_instance,
     change_suspension,
     resolve_incident,
@@ -24,13 +25,13 @@ from flowplane_engine.node.gateway.grpc_messages.instances import (
     StartedInstance,
     VariablesWrite,
 )
-from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, SuspensionChange
+from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, IdAssignment, SuspensionChange
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SUSPENSIONS, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SUSPENSIONS, Since, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -59,6 +60,10 @@ class _CreationBody(BodyWithVariables):
     request_timeout: Int64 = 0
     business_id: str = ""
     tags: list[str] = []
+
+
+class _AssignmentBody(Body):
+    business_id: str
 
 
 class _VariablesBody(BodyWithVariables):
@@ -117,6 +122,12 @@ def _describe_start(instance: StartedInstance) -> dict[str, Any]:
 def _cancel(request: RestRequest) -> Reply[None]:
     request.read(Body)
     return request.call_for_no_content(cancel_instance, InstanceCancellation(request.key))
+
+
+@route("POST", "/process-instances/{key}/business-id-assignment", since=Since("1.10.0"))
+def _assign_business_id(request: RestRequest) -> Reply[None]:
+    body = request.read(_AssignmentBody)
+    return request.call_for_no_content(assign_business_id, IdAssignment(request.key, body.business_id))
 
 
 @route("POST", "/process-instances/{key}/suspension", since=FIRST_SUSPENSIONS)

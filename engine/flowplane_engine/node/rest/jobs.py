@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_business_id, invalid_argument
 from flowplane_engine.node.gateway.calls.jobs import (
     complete_job,
     fail_job,
@@ -98,6 +98,7 @@ class _ReportBody(BodyWithVariables, kw_only=True):
 
 class _JobResultBody(_ReportBody):
     result: msgspec.Raw = EMPTY
+    business_id: str | None = None
 
 
 class _FailureBody(_ReportBody):
@@ -182,6 +183,8 @@ def _describe_task(task: ListenedTask) -> dict[str, Any]:
 def _complete(request: RestRequest) -> Reply[None]:
     body = request.read(_JobResultBody)
     completion = JobCompletion(request.key, body.text, body.job_lease_token)
+    if body.business_id is not None:
+        completion.business_id = check_business_id(body.business_id)
     if body.result != EMPTY:
         try:
             completion.result = msgspec.json.decode(body.result, type=_Result, strict=False).to_reported()

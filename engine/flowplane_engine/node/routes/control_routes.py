@@ -31,6 +31,7 @@ from flowplane_engine.node.routes import (
     job_limit_routes,
     job_type_routes,
     model_routes,
+    setting_routes,
     time_zone_routes,
     upload_routes,
 )
@@ -85,6 +86,7 @@ def list_routes() -> list[Route[GatewayRequest]]:
         *job_limit_routes.route.routes,
         *cluster_variable_routes.route.routes,
         *time_zone_routes.route.routes,
+        *setting_routes.route.routes,
         *import_routes.read.routes,
         *import_routes.change.routes,
     ]

@@ -229,6 +229,7 @@ def _plan_setting(change: Change, current: Fields | None, wanted: Fields) -> Und
         ChangeKind.PROCESS_PAUSE: _make_step("pause_process" if whole.get("is_paused") else "resume_process", subject),
         ChangeKind.LIMITS: _make_step("set_engine_limits", body=changed),
         ChangeKind.TIME_ZONE: _make_step("set_time_zone", body=whole),
+        ChangeKind.ENGINE_SETTINGS: _make_step("set_engine_settings", body=changed),
         ChangeKind.RETENTION: _make_step("change_retention", body=changed),
         ChangeKind.CONNECTORS: _make_step("change_connectors", body=whole),
         ChangeKind.MONITOR: _make_step(

@@ -91,6 +91,7 @@ class Elements:
             e.ResourceDeleted: lambda event: self.definitions.delete(event.key, self.now),
             e.FormatRaised: lambda event: self.inheritances.store_format(event.format),
             e.InstanceStarted: self._start_instance,
+            e.BusinessIdAssigned: self._assign_business_id,
             e.ElementEntered: self._enter,
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave,
@@ -150,13 +151,14 @@ class Elements:
         self.buffer.instances[event.key] = InstanceRow(
             event.key, event.process_key, process_id, self.now, event.parent_key or None, root, int(self.is_restoring)
         )
-        if root is not None and not event.business_id:
-            query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
-            self._execute(query, (event.key, root))
-        elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
-            self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
+        if event.business_id:
+            # A snapshot does not tell when an instance has got its id.
+            self._store_business_id(event.key, event.business_id, is_from_start=not self.is_restoring)
             if root is not None:
                 self._execute("REPLACE INTO passed_business_ids VALUES (?)", (event.key,))
+        elif root is not None and not event.lacks_business_id:
+            query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
+            self._execute(query, (event.key, root))
         for tag in event.tags:
             self._execute("INSERT OR IGNORE INTO tags VALUES (?, ?)", (event.key, tag))
         self.add_correlation_key(event.key, event.correlation_key)
@@ -164,6 +166,17 @@ class Elements:
         self._remember(event.key, event.key, step)
         self.traces.add_instance(event)
         self.aggregates.count(Change.STARTED, process_id, self.now)
+
+    def _assign_business_id(self, event: e.BusinessIdAssigned) -> None:
+        if event.business_id and self.locate(event.key)[0] is not None:
+            self._store_business_id(event.key, event.business_id, is_from_start=False)
+
+    def _store_business_id(self, instance: int, business_id: str, *, is_from_start: bool) -> None:
+        stored = business_id.strip()[:MAX_BUSINESS_ID_LENGTH]
+        if stored:
+            self._execute("REPLACE INTO business_ids VALUES (?, ?)", (instance, stored))
+        if stored != business_id or not is_from_start:
+            self._execute("REPLACE INTO inexact_business_ids VALUES (?)", (instance,))
 
     def find_root(self, key: int) -> int:
         """Return the key of an instance's top-level instance."""

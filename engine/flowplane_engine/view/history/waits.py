@@ -315,6 +315,8 @@ class Waits:
             "INSERT OR IGNORE INTO messages VALUES (?, ?, ?, 'buffered', ?, ?, NULL)",
             (event.key, _cut(event.name), _cut(event.correlation_key), self._elements.now, event.expires_at),
         )
+        if event.business_id:
+            self._execute("REPLACE INTO message_business_ids VALUES (?, ?)", (event.key, event.business_id))
         if len(event.message_id) == SOURCE_ID_LENGTH:
             digest = digest_message(event.name, event.correlation_key, event.message_id)
             self._execute("REPLACE INTO message_ids VALUES (?, ?)", (event.key, digest))

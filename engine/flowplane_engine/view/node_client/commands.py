@@ -50,6 +50,7 @@ class Message(TypedDict):
     correlationKey: str
     variables: NotRequired[Variables]
     messageId: NotRequired[str]
+    businessId: NotRequired[str]
     timeToLive: NotRequired[int]
 
 

@@ -18,7 +18,7 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
 from flowplane_engine.view.playing.jobs import Prediction
 from flowplane_engine.view.playing.play import Action, Answer, Play, find_element, list_caught_errors, name_element
-from flowplane_engine.view.playing.scripts import Question, describe_trigger
+from flowplane_engine.view.playing.scripts import BY_KEY, Question, describe_trigger
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -32,12 +32,15 @@ if TYPE_CHECKING:
 # The history has the time of a command's batch. So within this span, it cannot tell whether a timer would be first.
 _RACE_MS: Final = 100
 _CLOCK_WORDS: Final = ("now", "today", "dateTime")
+# FEEL reaches a business id through the first of these, and JUEL through the others.
+_ID_WORDS: Final = ("camunda", "businessKey", "getBusinessKey", "processBusinessKey", "getProcessBusinessKey")
 _NOT_FOUND: Final = (IncidentReason.PROCESS_NOT_FOUND, IncidentReason.DECISION_NOT_FOUND)
 _NO_RESULT: Final = "The history has no result for this step."
 _OTHER_INPUT: Final = "This step would get other variables or settings, so its recorded result may not hold."
 _OTHER_TIME: Final = "This step would begin at another time, so the order of events is not known."
 _NOT_TAKEN: Final = "A recorded message, signal or change of variables would not arrive at the same step."
 _BY_CHANCE: Final = "The path may depend on a random number."
+_BY_ID: Final = "The path may depend on the business id, and the history does not tell what each step has seen of it."
 _NO_START: Final = "The start event at which this instance began is gone, or has another trigger or form."
 _NOT_LOADED: Final = "The cluster has more models and versions than a replay can load."
 
@@ -100,6 +103,7 @@ class _Forecast:
         self._versions = versions
         self._script = script
         self._drawn_numbers = CHANCE.drawn_numbers
+        self._read_keys = CHANCE.read_keys
         # How often the recorded instance has gone each way, minus how often this one has.
         self._ways = Counter(map(_name_way, script.steps))
         self._compared = 0
@@ -146,6 +150,8 @@ class _Forecast:
         has_new_form = script.start.event is None and process.start_form_id in self._versions.changed_forms
         if start is None or has_new_form or describe_trigger(start) != describe_trigger(script.start):
             raise self._doubt(_NO_START, script.start)
+        if script.has_inexact_id and any(map(self._versions.may_read, _ID_WORDS)):
+            raise self._doubt(_BY_ID, None)
         try:
             self.play.start(start, script.variables, script.business_id, script.started_at)
         except CommandRejected as rejection:
@@ -239,6 +245,8 @@ class _Forecast:
         play = self.play
         if CHANCE.drawn_numbers != self._drawn_numbers:
             raise self._doubt(_BY_CHANCE, None)
+        if CHANCE.read_keys != self._read_keys:
+            raise self._doubt(BY_KEY, None)
         has_incident = any(isinstance(play.waits[place], Incident) for place in play.opened)
         if self._doubtful_step and (has_incident or any(map(_is_chosen, play.steps[self._compared :]))):
             raise self._doubt(_OTHER_INPUT, self._doubtful_step)

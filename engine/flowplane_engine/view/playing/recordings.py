@@ -33,8 +33,9 @@ WHERE state = ?1 AND ended_at NOT NULL AND (process_id IN (SELECT value FROM jso
     WHERE d.instance = i.key AND d.id IN (SELECT value FROM json_each(?3))))
 ORDER BY ended_at DESC"""
 _ROOT: Final = """
-SELECT ended_at, state = 'canceled', (SELECT id FROM business_ids WHERE instance = key) FROM instances
-WHERE key = ? AND state IN ('completed', 'canceled')"""
+SELECT ended_at, state = 'canceled', (SELECT id FROM business_ids WHERE instance = key),
+    key IN inexact_business_ids
+FROM instances WHERE key = ? AND state IN ('completed', 'canceled')"""
 _TREE: Final = """
 SELECT key, caller FROM instances WHERE key = ?1 UNION ALL SELECT key, caller FROM instances WHERE root = ?1 LIMIT ?2"""
 # An activity that was compensated has ended for the first time at `completed_at`.
@@ -113,6 +114,7 @@ class Recording:
     """A top-level instance with those that it has called.
 
     Attributes:
+        has_inexact_id: its steps have not all seen `business_key` as its business id.
         steps: in the order of their beginnings.
         completed_tasks: when each user task without a worker was completed, by its element instance.
         failed_steps: the element instances with a job that has failed at least once.
@@ -123,6 +125,7 @@ class Recording:
     ended_at: int
     is_cancelled: bool
     business_key: str | None
+    has_inexact_id: bool = False
     steps: list[RecordedStep] = field(default_factory=list)
     jobs: list[RecordedJob] = field(default_factory=list)
     completed_tasks: dict[int, int] = field(default_factory=dict)

@@ -20,7 +20,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.view.playing.clues import list_clues
 from flowplane_engine.view.playing.play import Action, Answer, Play
 from flowplane_engine.view.playing.recordings import Unknown
-from flowplane_engine.view.playing.scripts import Move, Question, Script
+from flowplane_engine.view.playing.scripts import BY_KEY, Move, Question, Script
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -113,6 +113,7 @@ class _Attempt:
         self._recording = recording
         self._elements = elements
         self._guesses = guesses
+        self._read_keys = CHANCE.read_keys
         root = recording.steps[0]
         start = elements[recording.steps[1].key] if len(recording.steps) > 1 else elements[root.key].start
         process = elements[root.key].process
@@ -120,7 +121,7 @@ class _Attempt:
             raise Unknown(_DIFFERS)
         cancelled_at = recording.ended_at if recording.is_cancelled else None
         business_id = recording.business_key or ""
-        self._script = Script(start, NO_VARIABLES, business_id, root.started_at, cancelled_at)
+        self._script = Script(start, NO_VARIABLES, business_id, root.started_at, cancelled_at, recording.has_inexact_id)
         self.play = Play(engine, deadline, self._script.places)
         # The recorded key of each step that agrees with the recording so far, and the other way round.
         self._recorded_keys: dict[int, int] = {}
@@ -272,6 +273,8 @@ class _Attempt:
     def _follow(self) -> None:
         """Compare the new steps with the recording, and note the new writes and waits."""
         play = self.play
+        if CHANCE.read_keys != self._read_keys:
+            raise Unknown(BY_KEY)
         known = len(self._recorded_keys)
         for step, recorded in zip(play.steps[known:], self._recording.steps[known : len(play.steps)], strict=False):
             parent = self._recorded_keys.get(step.parent.key) if step.parent else 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from functools import lru_cache
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.tasks.user_tasks import decode_headers
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import Wait
     from flowplane_engine.languages.bpmn.graph import Element
     from flowplane_engine.view.playing.play import Answer, Place, Places, Play, Step, WaitPlace
+
+BY_KEY: Final = "The path may depend on the instance's key, which a replay cannot repeat."
 
 
 class Move(NamedTuple):
@@ -35,7 +37,7 @@ class Question:
 
     Attributes:
         request: what its element asks, such as a job's type, headers, form and inputs, or a timer's schedule.
-        context: a digest of all variables that the worker of a job sees.
+        context: a digest of all variables, and of the business id, that the worker of a job sees.
         failure_rules: what decides the effect of a job's failure.
     """
 
@@ -54,9 +56,10 @@ class Question:
                 settings = wait.owner.element.camunda7
                 errors = [(it.condition.text, it.code) for it in settings.error_definitions] if settings else []
                 request = wait.type, *_describe_settings(wait), hash(own_json(wait.owner))
-                return cls(play.now, request, hash(play.engine.job_variables(wait)), (wait.retries, errors))
+                seen = play.engine.job_variables(wait), wait.owner.find_business_id()
+                return cls(play.now, request, hash(seen), (wait.retries, errors))
             case MessageSubscription():
-                return cls(play.now, (wait.name, wait.correlation_key))
+                return cls(play.now, (wait.name, wait.correlation_key, wait.business_id))
             case SignalSubscription():
                 return cls(play.now, (wait.name,))
             case Timer():
@@ -100,6 +103,7 @@ class Script:
     Attributes:
         seed: gives both plays the same random values.
         cancelled_at: when somebody has cancelled the instance, or None.
+        has_inexact_id: see `Recording`.
     """
 
     start: Element
@@ -107,6 +111,7 @@ class Script:
     business_id: str
     started_at: int
     cancelled_at: int | None
+    has_inexact_id: bool = False
     seed: int = 0
     places: Places = field(default_factory=dict)
     moves: list[Move] = field(default_factory=list)

@@ -191,9 +191,9 @@ def receive_task(element_id, event, **options):
     return part
 
 
-def call(element_id, process_id, returns_all=None, passes_all=None, **options):
+def call(element_id, process_id, returns_all=None, passes_all=None, business_id=None, **options):
     variables = {"propagateAllChildVariables": returns_all, "propagateAllParentVariables": passes_all}
-    called = tag("zeebe:calledElement", processId=process_id, **variables)
+    called = tag("zeebe:calledElement", processId=process_id, businessId=business_id, **variables)
     return element("callActivity", element_id, extensions=called, **options)
 
 

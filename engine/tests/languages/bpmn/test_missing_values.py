@@ -27,7 +27,7 @@ def reading(source):
         ([reading("{{camunda.secrets.TOKEN}}")], "camunda.secrets.TOKEN"),
         ([reading('="https://" + `camunda` . vars.cluster.HOST')], "camunda.vars.cluster.HOST"),
         ([reading(f"=for i in 1..{LIMIT} return i")], LIMIT),
-        ([reading("=camunda.processInstance.key")], "camunda.processInstance.key"),
+        ([reading("=camunda.processInstance.tags")], "camunda.processInstance.tags"),
         ([b.script_task("it", f"={LIMIT}", "a")], LIMIT),
         ([b.service_task("it", loop=b.loop("=[1]", until=f"={LIMIT}"))], LIMIT),
         ([b.exclusive("choice"), b.when(f"=a > {LIMIT}", "it"), b.end()], LIMIT),

@@ -327,3 +327,40 @@ def test_the_limit_takes_the_last_ended_and_invalid_or_unused_files_replay_nothi
     assert list(scenario.predict(claim("=true"), limit=2)) == scenario.started[:-3:-1]
     assert scenario.replay(claim("=1 +"))["errors"]
     assert scenario.replay(claim(process_id="new"))["summary"].startswith("No ended instance")
+
+
+def test_a_path_by_the_business_id_is_predicted():
+    scenario = record(claim(), scores=(10, 99))
+
+    assert verdicts(scenario, claim('=camunda.processInstance.businessId = "C-10"')) == ["other_path"] * 2
+    assert verdicts(scenario, claim('=camunda.processInstance.businessId = "C-99"')) == ["same_path"] * 2
+
+
+@pytest.mark.parametrize("key", ["camunda.processInstance.key", 'get value(camunda, "processInstance").key'])
+def test_a_path_by_the_instances_key_is_not_predicted(key):
+    by_key = claim(f"=modulo({key}, 2) = 0")
+
+    assert verdicts(record(claim()), by_key) == ["cannot_tell"] * 6
+    assert verdicts(record(by_key), claim()) == ["cannot_tell"] * 6
+
+
+@pytest.mark.parametrize(("at_start", "late"), [("", "C-1"), (" C-1", "")])
+def test_a_path_by_a_late_or_trimmed_business_id_is_not_predicted(at_start, late):
+    scenario = PlayScenario(claim())
+    key = scenario.start(business_id=at_start)
+    scenario.complete("score", {"score": 1})
+    if late:
+        scenario.do(scenario.engine.assign_business_id, key, late)
+    finish(scenario)
+
+    assert verdicts(scenario, claim('=camunda.processInstance.businessId = "C-1"')) == ["cannot_tell"]
+    assert verdicts(scenario, claim("=risk > 0")) == ["other_path"]
+
+
+def test_a_recorded_message_does_not_hold_for_a_called_instance_with_another_business_id():
+    called = process(start(), catch("wait", message("paid", '="shop"')), end(), process_id="called")
+    scenario = PlayScenario(called, process(start(), call("call", "called"), end()))
+    scenario.start(business_id="C-1")
+    scenario.do(scenario.engine.publish_message, "paid", "shop", business_id="C-1")
+
+    assert verdicts(scenario, process(start(), call("call", "called", business_id="C-2"), end())) == ["cannot_tell"]

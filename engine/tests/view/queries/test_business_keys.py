@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.protocol.messages import ViewSettings
-from tests.languages.bpmn.build import process, service_task, start
+from tests.languages.bpmn.build import call, process, service_task, start
 from tests.view.scenario import ViewScenario
 
 CHOICE = "processes/process/business-key"
@@ -49,3 +49,26 @@ def test_names_values_and_columns_are_found(scenario):
     for name in ("column", "business_key"):
         assert scenario.request("instances", {"workflows:read"}, **{name: "orderId"}).status == 403
     assert scenario.request(CHOICE, method="PUT", body={"variable": "a..b"}).status == 400
+
+
+def test_the_history_has_late_ids_and_those_of_calls(scenario):
+    calls = [call("early", "process"), call("late", "process"), call("own", "process", business_id="B-2")]
+    caller = process(start(), *calls, call("none", "process", business_id=""), process_id="caller")
+    scenario.do(scenario.engine.deploy, [("caller.bpmn", caller)])
+    key = scenario.start(process_id="caller")
+    scenario.do(scenario.engine.assign_business_id, key, "A-1")
+    scenario.work("pay", "pay", "pay")
+
+    listed = scenario.ask("instances", order="asc")["items"]
+
+    assert [it["business_id"] for it in listed] == ["A-1", None, "A-1", "B-2", None]
+    assert len(scenario.keys(business_key="A-1")) == 2
+
+
+def test_an_erasure_finds_a_message_by_its_business_id(scenario):
+    for business_id in ("A-1", "B-2"):
+        scenario.do(scenario.engine.publish_message, "order", "shop", ttl_ms=60_000, business_id=business_id)
+
+    preview = scenario.ask("erasures", method="POST", body={"business_key": "A-1", "dry_run": True})
+
+    assert preview["message_count"] == 1

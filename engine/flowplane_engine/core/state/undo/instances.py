@@ -36,6 +36,8 @@ def _undo_start(state: State, event: e.InstanceStarted, started_in_hour: int | N
     restore_entry(state, state.started_by_hour, event.started_at // HOUR_MS, started_in_hour)
     if event.correlation_key:
         state.locked_keys.pop((state.processes.read_id(event.process_key), event.correlation_key), None)
+    if event.locks_business_id:
+        state.locked_ids.pop((state.processes.read_id(event.process_key), event.business_id), None)
     if event.fingerprint:
         state.start_keys.discard(event.fingerprint, event.key)
     _remove(state, event.key)
@@ -155,6 +157,10 @@ def _restore_field(_: State, instance: ElementInstance, name: str, value: object
         instance.parent.open_joins = None
 
 
+def _plan_business_id(state: State, event: e.BusinessIdAssigned) -> Undo:
+    return _plan_field("business_id" if event.business_id else "lacks_business_id")(state, event)
+
+
 def _plan_variables(state: State, event: e.VariablesSet) -> Undo:
     instance = state.instances[event.key]
     stored = instance.stored_variables
@@ -227,6 +233,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.VariableAppended: _plan_appending,
     e.ChangeNoted: _plan_field("noted_changes"),
     e.FormerIdSet: _plan_field("former"),
+    e.BusinessIdAssigned: _plan_business_id,
     e.WorkDelayed: _plan_field("work_delay"),
     e.BranchEnded: _plan_field("branch_ended_at"),
     e.LoopStarted: _plan_field("loop"),

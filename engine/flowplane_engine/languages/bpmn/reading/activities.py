@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 DEFAULT_RETRIES = "3"
 JOB_PRIORITIES = range(-(2**31), 2**31)
 MAX_TARGET_PARTS = 100
+# This holds for calls, messages and late assignments. A start may have a longer one, as release 1.6.0 allowed.
+MAX_BUSINESS_ID_LENGTH = 256
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 # These are meant for a task interface, so ordinary user task workers do not receive them.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
@@ -184,6 +186,17 @@ def read_call(source: Source, xml: XmlElement, element: Element) -> None:
     returns_all = called is None or document.flag(called, "propagateAllChildVariables", default=True)
     passes_all = called is None or document.flag(called, "propagateAllParentVariables", default=True)
     element.call = Call(source.read_value(xml, "a process id", process_id), returns_all, passes_all, binding)
+    if called is not None and "businessId" in called.attrib:
+        element.call.business_id = _read_business_id(source, xml, document.attribute(called, "businessId"))
+
+
+def _read_business_id(source: Source, xml: XmlElement, text: str) -> Expression:
+    if not source.is_new:
+        # Releases before 1.10.0 have deployed any text here, and their versions must still load.
+        return Expression(text)
+    if not text.startswith("=") and len(text) > MAX_BUSINESS_ID_LENGTH:
+        source.problems.add(xml, f"has a business id of more than {MAX_BUSINESS_ID_LENGTH} characters")
+    return source.read_value(xml, "a business id", text)
 
 
 def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> Loop:

@@ -31,7 +31,7 @@ _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "assignmentDefinition": ("assignee candidateGroups candidateUsers", {"userTask"}),
     "calledDecision": ("decisionId resultVariable bindingType versionTag", {"businessRuleTask"}),
     "calledElement": (
-        "processId propagateAllChildVariables propagateAllParentVariables bindingType versionTag",
+        "processId propagateAllChildVariables propagateAllParentVariables bindingType versionTag businessId",
         {"callActivity"},
     ),
     "conditionalFilter": ("variableNames variableEvents", {"conditionalEventDefinition"}),

@@ -7,6 +7,7 @@ from array import array
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.commands.engine_settings import read_settings
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.changes import ChangeKind
@@ -27,6 +28,7 @@ from flowplane_engine.node.gateway.own_protocol import (
     ProcessPause,
     Removal,
     Removed,
+    SettingValues,
 )
 from flowplane_engine.node.gateway.routing import (
     AllCells,
@@ -72,6 +74,21 @@ def set_limits(partition: Partition, request: NewLimits) -> NewLimits:
         engine.set_limits, request.limits, partition.host.find_common_format(), author=find_author(), is_finishing=True
     )
     return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
+
+
+@command("SetSettings", SettingValues, SettingValues, home=AllPartitions())
+def set_settings(partition: Partition, request: SettingValues) -> SettingValues:
+    """Change some settings, and return all."""
+    engine = partition.engine
+    max_format = partition.host.find_common_format()
+    partition.begin(engine.change_settings, request.values, max_format, author=find_author(), is_finishing=True)
+    return SettingValues(read_settings(engine.state.controls))
+
+
+@command("ListSettings", Done, SettingValues, home=FirstPartition())
+def list_settings(partition: Partition, _: Done) -> SettingValues:
+    """Return all settings."""
+    return SettingValues(read_settings(partition.engine.state.controls))
 
 
 @command("SetJobLimit", NewJobLimit, Done, home=AllPartitions())

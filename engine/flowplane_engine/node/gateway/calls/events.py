@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.waits.reasons import WaitCause
 from flowplane_engine.node.gateway.arguments import (
+    check_business_id,
     check_tenant,
     invalid_argument,
     limit_duration,
@@ -95,6 +96,7 @@ def publish_message(partition: Partition, request: MessagePublication) -> Publis
         limit_duration(request.ttl_ms),
         request.message_id,
         TRACEPARENT.get(),
+        request.business_id and check_business_id(request.business_id),
         is_finishing=True,
     )
     return PublishedMessage(key)
@@ -117,6 +119,7 @@ def correlate_message(partition: Partition, request: MessageCorrelation) -> Rece
         request.correlation_key,
         request.variables,
         TRACEPARENT.get(),
+        request.business_id and check_business_id(request.business_id),
         is_finishing=True,
     )
     return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.commands.modification import Activation, Modification
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.gateway.arguments import (
+    check_business_id,
     invalid_argument,
     read_variables,
 )
@@ -27,6 +28,7 @@ from flowplane_engine.node.gateway.own_protocol import (
     Changed,
     Done,
     Found,
+    IdAssignment,
     InstanceModification,
     OverdueTimerCounts,
     OverdueTimerSearch,
@@ -55,6 +57,13 @@ def cancel_instance(partition: Partition, request: InstanceCancellation) -> NoVa
     """Cancel an instance."""
     partition.begin(partition.engine.cancel_instance, request.key, is_finishing=True)
     return NoValues()
+
+
+@command("AssignBusinessId", IdAssignment, Done, home=ByKey())
+def assign_business_id(partition: Partition, request: IdAssignment) -> Done:
+    """Give a running instance its business id."""
+    partition.begin(partition.engine.assign_business_id, request.key, check_business_id(request.business_id))
+    return Done()
 
 
 @command("ChangeSuspension", SuspensionChange, Changed, home=ByKey())

@@ -8,6 +8,7 @@ from flowplane_engine.core.commands.job_leases import ANY_LEASE
 from flowplane_engine.core.flow.job_results import NO_RESULT
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.gateway.arguments import (
+    check_business_id,
     limit_duration,
     read_variables,
 )
@@ -26,6 +27,7 @@ from flowplane_engine.node.gateway.limited_callers import names_listed_job
 from flowplane_engine.node.gateway.own_protocol import Done, ManualFailure
 from flowplane_engine.node.gateway.routing import (
     ByKey,
+    OfJobCompletion,
 )
 from flowplane_engine.node.gateway.work_kinds import classify_job
 from flowplane_engine.protocol.requests import Scope
@@ -41,7 +43,7 @@ if TYPE_CHECKING:
     "CompleteJob",
     JobCompletion,
     NoValues,
-    home=ByKey(),
+    home=OfJobCompletion(),
     scope=Scope.WORK_JOBS,
     admits_limited=names_listed_job,
     kind=classify_job,
@@ -51,10 +53,11 @@ def complete_job(partition: Partition, request: JobCompletion) -> NoValues | Rep
     """Complete a job with the worker's result."""
     variables = read_variables(request.variables)
     result = NO_RESULT if request.result is None else read_result(request.result)
+    business_id = request.business_id and check_business_id(request.business_id)
     engine = partition.engine
     try:
         change = partition.begin(
-            engine.complete_job, request.key, variables, result, "", request.lease, is_finishing=True
+            engine.complete_job, request.key, variables, result, "", request.lease, business_id, is_finishing=True
         )
     except CommandRejected as rejection:
         _name_command("COMPLETE", rejection)

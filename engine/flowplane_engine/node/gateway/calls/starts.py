@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import msgspec
 
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
+from flowplane_engine.core.flow.business_ids import find_id_home
 from flowplane_engine.core.partitioning import list_added_homes
 from flowplane_engine.core.tables.instances import ElementInstance, Incident
 from flowplane_engine.core.tables.start_keys import FirstStart, make_fingerprint
@@ -152,12 +153,19 @@ def _find_first(partition: Partition, request: InstanceStart, arguments: dict[st
         with suppress(CommandRejected, msgspec.DecodeError):
             return keys.find(_make_fingerprint(request, arguments, msgspec.json.decode), now)
         raise
+    if first is not None:
+        return first
     later_homes = list_added_homes(
         IDEMPOTENCY_KEY.get(), max(state.partition, state.message_partitions), keys.homes.count
     )
-    if first is None and later_homes:
+    if later_homes and not request.is_key_new:
         raise KeyPassedOn(later_homes[0])
-    return first
+    # This goes on after uniqueness is turned off, because a retry must still find the key that the id's home has.
+    if request.business_id and state.controls.unique_business_ids is not None:
+        home = find_id_home(state, request.business_id)
+        if home != state.partition:
+            raise KeyPassedOn(home, is_last=True)
+    return None
 
 
 def _start(

@@ -152,12 +152,12 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "processInstanceKey": lambda row: str(row.job.process_instance.key),
     "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
     "tenantId": lambda _: DEFAULT_TENANT,
-    "businessId": lambda row: write_business_id(row.job.owner.root.business_id),
+    "businessId": lambda row: write_business_id(row.job.owner.find_business_id()),
     "tags": lambda row: row.job.process_instance.tags,
 }
 _FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     # As in the view, a filter ignores the spaces around an id, and finds an id that is too long to be shown.
-    "searchedBusinessId": lambda row: row.job.owner.root.business_id.strip() or None,
+    "searchedBusinessId": lambda row: row.job.owner.find_business_id().strip() or None,
     "processInstanceVariables": lambda row: _as_texts(row.job.process_instance.variables),
     "localVariables": lambda row: _as_texts(row.job.owner.variables),
 }

@@ -164,6 +164,7 @@ class _Plan:
             if results:
                 variables = decode_json(visible_json(instance))
             context = Context(variables, now_ms, self._platform, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
+            context.instance = instance
             for name, text in self._change.expressions.items():
                 results[name] = _evaluate(text, context)
         except EvaluationError as error:

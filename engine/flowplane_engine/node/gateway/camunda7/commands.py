@@ -123,6 +123,11 @@ class SendToAll(Command):
     process_ids: list[str]
     returns_variables: bool
 
+    @property
+    def business_key(self) -> str:
+        """That of the instances which it starts."""
+        return self.message.business_key
+
 
 class ReadRunning(Command):
     """Asks which of some instances still run."""

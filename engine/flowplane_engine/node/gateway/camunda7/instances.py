@@ -51,7 +51,7 @@ def read_business_key(instance: ElementInstance) -> str | None:
     """Return a process instance's business key. Only in Camunda 8 does a called instance inherit it."""
     if instance.element.process.is_camunda7:
         return instance.business_id or None
-    return instance.business_id or instance.root.business_id or None
+    return instance.find_business_id() or None
 
 
 def describe_instance(state: State, instance: ElementInstance, returns_variables: bool) -> Json:

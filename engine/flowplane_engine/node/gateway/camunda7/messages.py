@@ -35,8 +35,9 @@ def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckRec
 
 
 def _choose_carrier(command: SendToAll) -> GatewayCommand[Camunda7Call, Found]:
-    """A message without receivers only starts instances, which any partition can do."""
-    return run_camunda7 if command.receivers else start_camunda7
+    """A message without receivers only starts instances, and a business key may decide where those run."""
+    may_lock = command.process_ids and command.business_key
+    return start_camunda7 if may_lock or not command.receivers else run_camunda7
 
 
 @carried(SendToAll, by=_choose_carrier)

@@ -22,6 +22,7 @@ class MessagePublication(GrpcMessage):
     message_id: str = ""
     variables: str = ""
     tenant_id: str = ""
+    business_id: str = field(default="", name="messageBusinessId")
 
 
 @encoded_as(gateway.PublishMessageResponse)

@@ -21,7 +21,10 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 @encoded_as(gateway.CreateProcessInstanceRequest)
 class InstanceStart(GrpcMessage):
-    """Starts a version by its key, or else by its process id. The instance ends after any element in `ends_after`."""
+    """Starts a version by its key, or else by its process id. The instance ends after any element in `ends_after`.
+
+    `is_key_new`: the homes of its idempotency key have not known that key, and have passed it to its business id's.
+    """
 
     process_id: str = ""
     process_key: int = 0
@@ -32,6 +35,7 @@ class InstanceStart(GrpcMessage):
     ends_after: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
     business_id: str = ""
+    is_key_new: bool = False
 
     def SerializeToString(self) -> bytes:  # noqa: N802
         """See `GrpcMessage`."""
@@ -53,6 +57,8 @@ class InstanceStart(GrpcMessage):
         for element_id in self.start_at:
             buffer.startInstructions.add(elementId=element_id)
         add_ends(buffer, self.ends_after)
+        if self.is_key_new:
+            buffer.isKeyNew = True
         return add_labels(buffer, self.tags, self.business_id)
 
     @classmethod
@@ -64,6 +70,7 @@ class InstanceStart(GrpcMessage):
             start.start_at = tuple(instruction.elementId for instruction in buffer.startInstructions)
         if buffer.tags or buffer.businessId:
             start.tags, start.business_id = read_labels(buffer)
+            start.is_key_new = buffer.isKeyNew
         if buffer.runtimeInstructions:
             start.ends_after = read_ends(buffer)
         return start

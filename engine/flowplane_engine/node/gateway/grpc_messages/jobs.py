@@ -37,6 +37,7 @@ class JobCompletion(GrpcMessage):
     variables: str = ""
     lease: str = ""
     result: ReportedResult | None = None
+    business_id: str = ""
 
     def SerializeToString(self) -> bytes:  # noqa: N802
         """See `GrpcMessage`."""
@@ -45,13 +46,15 @@ class JobCompletion(GrpcMessage):
             buffer.jobLeaseToken = self.lease
         if self.result is not None:
             buffer.result.append(_encode_result(self.result))
+        if self.business_id:
+            buffer.assignedBusinessId = self.business_id
         return buffer.SerializeToString()
 
     @classmethod
     def FromString(cls, content: bytes) -> Self:  # noqa: N802
         """See `GrpcMessage`."""
         buffer = gateway.CompleteJobRequest.FromString(content)
-        completion = cls(buffer.jobKey, buffer.variables, buffer.jobLeaseToken)
+        completion = cls(buffer.jobKey, buffer.variables, buffer.jobLeaseToken, None, buffer.assignedBusinessId)
         if buffer.result:
             completion.result = _decode_result(b"".join(buffer.result))
         return completion

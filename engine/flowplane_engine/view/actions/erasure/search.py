@@ -171,9 +171,11 @@ class Search:
 
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
-        query = f"correlation_key, published_at FROM messages WHERE {self._may_match('correlation_key')}"
+        may_match = self._may_match("correlation_key || coalesce(id, '')")
+        query = f"""correlation_key, id, published_at FROM messages LEFT JOIN message_business_ids USING (key)
+            WHERE {may_match}"""
         for rows in _scan(database, "key", query):
-            yield [key for key, text, time in rows if self.names(text, time)]
+            yield [key for key, *texts, time in rows if any(self.names(text, time) for text in texts)]
 
     def find_attachments(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of attachments that were erased by their ids, or name an erased instance without a history."""

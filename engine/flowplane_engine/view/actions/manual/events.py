@@ -99,6 +99,7 @@ async def publish_message(request: ManualRequest, body: schemas.MessageToPublish
         "variables": body.read_variables(),
         "timeToLive": body.time_to_live_seconds * SECOND,
         "messageId": request.idempotency_key,
+        "businessId": body.business_key,
     }
     published = await request.view.node.call(commands.publish_message(message).in_trace(request.traceparent))
     key = int(published["messageKey"])

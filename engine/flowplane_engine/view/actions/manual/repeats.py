@@ -19,7 +19,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.equal_json import read_comparable
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.actions.manual.first_attempts import FirstAttempt, FirstAttempts
-from flowplane_engine.view.actions.manual.schemas import InstanceStart, Repeatable, StepResult
+from flowplane_engine.view.actions.manual.schemas import InstanceStart, MessageToPublish, Repeatable, StepResult
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide
 
 if TYPE_CHECKING:
@@ -106,6 +106,9 @@ def _make_command_id(body: Repeatable, digest: bytes) -> str:
 def _normalize(body: Repeatable) -> bytes:
     """Return the same text for all bodies with equal JSON. Raises `Refused`."""
     members = msgspec.structs.asdict(body)
+    # Release 1.9.0 has stored digests without this member, and a retry may span the upgrade.
+    if isinstance(body, MessageToPublish) and not body.business_key:
+        del members["business_key"]
     try:
         if isinstance(body, StepResult):
             members["variables"] = read_comparable(bytes(body.read_variables()))

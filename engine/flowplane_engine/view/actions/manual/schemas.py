@@ -71,6 +71,15 @@ class MessageToPublish(SignalToBroadcast, kw_only=True):
     time_to_live_seconds: Annotated[
         int, msgspec.Meta(ge=0, le=365 * 86400), about("How long it is kept for later instances. 0 by default.")
     ] = 0
+    business_key: Annotated[
+        str,
+        msgspec.Meta(max_length=256),
+        about(
+            "A started instance gets it as its `businessId`, and a waiting one must have it.",
+            blank=True,
+            since="1.10.0",
+        ),
+    ] = ""
 
 
 class StepFailure(Repeatable, kw_only=True):

@@ -159,7 +159,7 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM task_names WHERE key = old.key; END""",
         ),
     ),
-    # The called instances whose business id is their own, and not inherited. Only Camunda 7's models pass one.
+    # The called instances whose business id is their own, and not inherited. It may be that of their caller.
     40: Migration(
         tables={"passed_business_ids": "(instance INTEGER PRIMARY KEY)"},
         statements=(
@@ -233,6 +233,20 @@ MIGRATIONS: Final = {
     # See `view.history.deployments`. It has at most one row.
     97: Migration(tables={"time_zone": "(number INTEGER PRIMARY KEY, name TEXT)"}),
     98: Migration(shared_variables.TABLES, statements=shared_variables.STATEMENTS),
+    # An instance's id is inexact if it has not had the text in `business_ids` from its start. Only erasures read the
+    # ids of messages.
+    104: Migration(
+        tables={
+            "inexact_business_ids": "(instance INTEGER PRIMARY KEY)",
+            "message_business_ids": "(key INTEGER PRIMARY KEY, id TEXT)",
+        },
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_inexact_business_id AFTER DELETE ON instances
+                BEGIN DELETE FROM inexact_business_ids WHERE instance = old.key; END""",
+            """CREATE TRIGGER IF NOT EXISTS delete_message_business_id AFTER DELETE ON messages
+                BEGIN DELETE FROM message_business_ids WHERE key = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.
