@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Difference, Unwarned, Warned
 from flowplane_engine.languages.bpmn.warnings import WarningCode
-from flowplane_engine.languages.camunda7_differences import Difference, Unwarned, Warned
 
 from tools.manual.markup import code, summary, table
 

@@ -1,4 +1,4 @@
-"""Finds the decisions to which a row of `camunda7_differences` applies."""
+"""Finds the decisions to which a row of `difference_table` applies."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions
 from flowplane_engine.languages.bpmn.problems import shorten
-from flowplane_engine.languages.camunda7_differences import Decisions
 from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from flowplane_engine.languages.bpmn.camunda7.difference_table import Finding
     from flowplane_engine.languages.bpmn.document import XmlElement
-    from flowplane_engine.languages.camunda7_differences import Finding
 
 _STORED_AS: Final = {"date": "a text", "long": "an Integer"}
 _MAKES_TIME: Final = re.compile(r'(?:date and time|date|time|duration|now|today)\s*\([^()]*\)\s*(?:$|[-+])|@"')

@@ -2,7 +2,7 @@
 
 import re
 
-from flowplane_engine.languages.camunda7_differences import (
+from flowplane_engine.languages.bpmn.camunda7.difference_table import (
     Compensation,
     Decisions,
     Events,

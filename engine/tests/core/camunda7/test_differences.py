@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from flowplane_engine.languages.camunda7_differences import Difference, Unwarned, Warned
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Difference, Unwarned, Warned
 from tests.core.camunda7.build import (
     Camunda7,
     chain,

@@ -1,7 +1,7 @@
 """Camunda 7.24.0 really runs these warned models differently, and a warning's way out runs alike in both engines."""
 
 import pytest
-from flowplane_engine.languages.camunda7_differences import Expressions, ParallelPaths, Variables
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Expressions, ParallelPaths, Variables
 from tests.core.camunda7.build import line, listener, node, parameters, subprocess, tag
 from tests.core.camunda7.differences import EXAMPLES, SET_LOCAL, fork, user
 from tests.node.camunda7.client import Api, values

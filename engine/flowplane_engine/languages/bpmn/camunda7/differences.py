@@ -1,4 +1,4 @@
-"""Warns of the elements to which a row of `camunda7_differences` applies."""
+"""Warns of the elements to which a row of `difference_table` applies."""
 
 from __future__ import annotations
 
@@ -6,6 +6,13 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.difference_table import (
+    Compensation,
+    Events,
+    Execution,
+    ParallelPaths,
+    Variables,
+)
 from flowplane_engine.languages.bpmn.camunda7.expression_differences import (
     describe_expressions,
     describe_stored_values,
@@ -19,16 +26,15 @@ from flowplane_engine.languages.bpmn.graph import Behavior, EventType, TimerKind
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.bpmn.warnings import WarningCode
-from flowplane_engine.languages.camunda7_differences import Compensation, Events, Execution, ParallelPaths, Variables
 from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from flowplane_engine.languages.bpmn.camunda7.difference_table import Finding
     from flowplane_engine.languages.bpmn.document import XmlElement
     from flowplane_engine.languages.bpmn.graph import Element, Process
     from flowplane_engine.languages.bpmn.reading.draft import Draft
-    from flowplane_engine.languages.camunda7_differences import Finding
 
 _THROWN_TYPES: Final = (EventType.ERROR, EventType.ESCALATION)
 # Codes such as `payment.Declined` are common too, so the name must also end as an exception's does.

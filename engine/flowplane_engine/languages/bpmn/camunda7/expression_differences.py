@@ -5,16 +5,16 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Expressions, Variables
 from flowplane_engine.languages.bpmn.problems import shorten
-from flowplane_engine.languages.camunda7_differences import Expressions, Variables
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.syntax import Kind
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    from flowplane_engine.languages.bpmn.camunda7.difference_table import Finding
     from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Value
-    from flowplane_engine.languages.camunda7_differences import Finding
     from flowplane_engine.languages.juel.syntax import Node
 
 _VARIABLE_METHOD: Final = re.compile(r"(get|has|set|remove)Variable(Local)?(?:Typed)?")

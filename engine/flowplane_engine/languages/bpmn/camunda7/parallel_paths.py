@@ -10,18 +10,18 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.difference_table import ParallelPaths
 from flowplane_engine.languages.bpmn.camunda7.expression_differences import list_variable_calls
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType, TimerKind
 from flowplane_engine.languages.bpmn.problems import shorten
-from flowplane_engine.languages.camunda7_differences import ParallelPaths
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
+    from flowplane_engine.languages.bpmn.camunda7.difference_table import Finding
     from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
     from flowplane_engine.languages.bpmn.reading.draft import Draft
-    from flowplane_engine.languages.camunda7_differences import Finding
 
 # Each fork is followed to the end of its scope. This bounds the time for a model with thousands of them.
 _MAX_STEPS: Final = 200_000

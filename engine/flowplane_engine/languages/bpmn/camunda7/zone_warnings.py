@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Events
 from flowplane_engine.languages.bpmn.graph import EventType, TimerKind
 from flowplane_engine.languages.bpmn.times import depends_on_zone
-from flowplane_engine.languages.camunda7_differences import Events
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
