@@ -63,7 +63,7 @@ def check_report(report):
     found = {it["name"].removeprefix("project/"): it for it in report["files"] if it["status"] != "ready"}
     assert found.keys() == _PROBLEMS.keys()
     for name, (status, text) in _PROBLEMS.items():
-        (problem,) = found[name]["errors"] + found[name]["warnings"]
+        (problem,) = found[name]["errors"] or found[name]["warnings"]
         assert found[name]["status"] == status
         assert text in problem["message"]
     assert len(report["files"]) == 252

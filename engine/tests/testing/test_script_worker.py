@@ -63,7 +63,13 @@ def run(api, script):
     wait_until(lambda: not api.get("external-task", processInstanceId=instance, withRetriesLeft=True))
     tasks = [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=instance)]
     (outcome,) = tasks + [it["incidentMessage"] for it in api.get("incident", processInstanceId=instance)]
-    return outcome, {name: it for name, it in api.variables(instance).items() if it != GIVEN.get(name)}
+    variables = api.variables(instance)
+    for name, variable in variables.items():
+        # Camunda 7 stores a new collection with Java's serialization, and the worker sends it as JSON.
+        if variable["valueInfo"].get("serializationDataFormat") == "application/x-java-serialized-object":
+            value = api.get(f"process-instance/{instance}/variables/{name}")["value"]
+            variable["value"] = json.dumps(value, separators=(",", ":"))
+    return outcome, {name: it for name, it in variables.items() if it != GIVEN.get(name)}
 
 
 def test_a_script_reads_and_writes_typed_variables(api):
