@@ -22,7 +22,7 @@ from provisioning.planner import Action, RepairDrift
 ARCHIVE_FAILING = "ArchiveFailing"
 # The reason of `Applied` while a node runs with earlier settings of its region.
 SETTINGS_CHANGED = "RegionSettingsChanged"
-# The reason of `Applied` while monitors keep the further cells from taking work.
+# The reason of `Applied` while monitors keep an earlier engine's further cells from taking work.
 _CELLS_UNUSED = "CellsUnused"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 _NEW_WORK_REJECTED = "NewWorkRejected"
@@ -313,7 +313,7 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
             return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings will arrive without a wake."
         if observed.has_outdated_settings:
             return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings apply from the next restart."
-        if observed.is_held_by_monitors(desired.size):
+        if observed.is_held_by_monitors(desired):
             return ConditionStatus.TRUE, _CELLS_UNUSED, HELD_BY_MONITORS
         return ConditionStatus.TRUE, "DigestMatches", ""
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""

@@ -396,8 +396,8 @@ def _plan_last_steps(desired: DesiredCluster, observed: ObservedCluster, health:
     surplus = [node for node in observed.nodes if node.node_id not in desired.node_ids]
     if not all(node.is_unreachable for node in surplus):
         return RetireNodes(tuple(node.node_id for node in surplus))
-    # A backup of one cell may bring monitors. All its data is served then, and nobody may be there to delete them.
-    is_held = observed.is_held_by_monitors(desired.size) or bool(health.down_nodes)
+    # An earlier engine's backup may bring monitors. All its data is served, and nobody may be there to delete them.
+    is_held = observed.is_held_by_monitors(desired) or bool(health.down_nodes)
     # Surplus nodes are retired first, because added partitions stay closed while any node runs fewer partitions.
     if 0 < observed.open_partitions < desired.size.partitions and (desired.is_resizing or not is_held):
         return Wait(StepKind.AWAIT_HEALTHY)

@@ -9,6 +9,7 @@ from console.monitors.discovery import END, PERCENTAGES, START, Discovery, disco
 from console.monitors.drawing import GraphPicture, draw_graph
 from console.samples import EVENT_REQUEST
 from console.workflows.page import Json, ViewPage, view_page
+from provisioning.domain.cells import UPGRADE_FOR_MONITORS, monitors_need_one_cell
 from provisioning.errors import NoView
 from tenants.roles import Permission
 
@@ -25,6 +26,9 @@ def monitor_list(page: ViewPage) -> HttpResponse:
     except NoView as error:
         return page.render("monitors/list", {"problem": error.message})
     context: Json = {"event_request": EVENT_REQUEST}
+    row = page.cluster.row
+    if row.size.cells > 1 and monitors_need_one_cell(row.release_id):
+        context["needs_upgrade"] = UPGRADE_FOR_MONITORS
     # An open page only asks whether anything has changed.
     if not page.shown_list:
         context["shown"] = [_show(page, monitor) for monitor in monitors]

@@ -11,8 +11,14 @@ from collections.abc import Collection
 from math import ceil
 from typing import Protocol
 
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
+
 FIRST_CELL = 1
-HELD_BY_MONITORS = "Only the first cell takes work while the cluster has monitors. Delete the monitors."
+UPGRADE_FOR_MONITORS = f"upgrade the cluster to engine {FIRST_RELEASE_WITH[Feature.MONITORS_WITH_CELLS]} or later"
+HELD_BY_MONITORS = (
+    "With this engine release, only the first cell takes work while the cluster has monitors. "
+    f"Delete the monitors, or {UPGRADE_FOR_MONITORS}."
+)
 
 
 class Layout(Protocol):
@@ -29,6 +35,11 @@ class Layout(Protocol):
 
     @property
     def cells(self) -> int: ...
+
+
+def monitors_need_one_cell(release: str) -> bool:
+    """Return whether an engine release refuses monitors with several cells, and further cells with monitors."""
+    return not supports(release, Feature.MONITORS_WITH_CELLS)
 
 
 def list_cells(size: Layout) -> range:

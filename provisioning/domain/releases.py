@@ -93,6 +93,7 @@ class Feature(Enum):
     )
     CONNECTION_RESERVE = "A full node still admits the console, and reports the limits that refuse its clients."
     JOB_TYPE_LISTS = "A credential can be limited to job types."
+    MONITORS_WITH_CELLS = "A cluster with several cells can have monitors, and a suspended cluster can get a second cell."
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,7 +203,7 @@ TABLE = (
         "1.10.0",
         EngineKind.OWN,
         data_format=8,
-        adds=(Feature.TREE_TIMERS, Feature.CONNECTION_RESERVE, Feature.JOB_TYPE_LISTS),
+        adds=(Feature.TREE_TIMERS, Feature.CONNECTION_RESERVE, Feature.JOB_TYPE_LISTS, Feature.MONITORS_WITH_CELLS),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )

@@ -12,7 +12,7 @@ from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
 
-from provisioning.domain.cells import FIRST_CELL, cell_of
+from provisioning.domain.cells import FIRST_CELL, cell_of, monitors_need_one_cell
 from provisioning.domain.client_limits import NodeClients
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, supports
@@ -426,7 +426,7 @@ class ObservedCluster:
         archive_failure: why the engine's last attempt to archive its log failed, or "".
         attention: 0 if the view has no open alert, otherwise a number that is higher for a later alert. None if the
             view cannot tell. It is all that Flowplane learns about alerts.
-        has_monitors: the view has a monitor, which rules out more cells. None if it cannot tell.
+        has_monitors: the view has a monitor, or None if it cannot tell. Before engine 1.10.0, one rules out more cells.
         history: a `HistoryState`, and a message about what the history has lost.
         damaged_backups: the number of each backup that the engine has found damaged, with the time in ms since 1970.
         waits_for: a message that says what the cluster is waiting for, or "".
@@ -508,9 +508,10 @@ class ObservedCluster:
         may_lose_calls = self.wakes_slowly and self.sleep.has_senders and not desired.sleeps_with_webhooks
         return desired.sleeps_when_unused and self.can_sleep and not may_lose_calls
 
-    def is_held_by_monitors(self, size: DesiredSize) -> bool:
-        """Return whether the engine adds the size's further cells only after a person has deleted its monitors."""
-        return size.cells > 1 and bool(self.has_monitors) and 0 < self.open_partitions < size.partitions
+    def is_held_by_monitors(self, desired: DesiredCluster) -> bool:
+        """Return whether the engine adds its further cells only after a person has deleted its monitors."""
+        lacks_cells = desired.size.cells > 1 and 0 < self.open_partitions < desired.size.partitions
+        return lacks_cells and bool(self.has_monitors) and monitors_need_one_cell(desired.release.version)
 
     def is_frozen_for(self, number: int) -> bool:
         """Return whether the whole cluster has come to rest for this move."""

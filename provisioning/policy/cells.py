@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from common.errors import Temporary
 from provisioning import planner
+from provisioning.domain.cells import UPGRADE_FOR_MONITORS, monitors_need_one_cell
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.errors import ReconcilePaused, ResizeFailed
 
-MONITORS = "It has monitors, which need a cluster of one cell. Delete them first."
+MONITORS = f"It has monitors, which need one cell with its engine release. Delete them, or {UPGRADE_FOR_MONITORS}."
 NOT_RUNNING = "It must be running to get a second cell, because only its engine knows whether it has monitors."
 SPARE_NODES = (
     "It has more nodes than replicas, and such nodes cannot be part of a cluster with several cells. First resize it "
@@ -38,6 +39,8 @@ def growth_refusal(desired: DesiredCluster, observed: ObservedCluster) -> Resize
         return None
     if any(node.cells == 1 and node.digest and desired.is_in_new_cell(node.node_id) for node in observed.nodes):
         return ResizeFailed(f"The cluster cannot get more cells. {SPARE_NODES}")
+    if not monitors_need_one_cell(desired.release.version):
+        return None
     if observed.has_monitors:
         return ResizeFailed(f"The cluster cannot get more cells. {MONITORS}")
     has_one_cell = all(node.cells == 1 for node in observed.nodes)

@@ -6,6 +6,7 @@ from html import unescape
 
 import pytest
 from django.core.files.uploadedfile import SimpleUploadedFile
+from django.template.loader import render_to_string
 
 from console.monitors.forms import MonitorForm
 from embedded.http_client import wait_for
@@ -25,6 +26,8 @@ pytestmark = [pytest.mark.product, pytest.mark.engine]
 MARKUP = "<script>alert(1)</script>"
 USUAL = ("shop:order.placed", "bank:order.paid", "shop:order.shipped")
 ORDERS = {"end_activities": ["order.shipped"]}
+PARTS = "console/workflows/monitors/parts"
+NO_CASES = {"case_count": 0, "open_count": 0, "typical_ms": None, "systems": []}
 MONITOR_PAGES = ("", "/variants", "/comparison")
 
 
@@ -76,13 +79,25 @@ def upload(user, monitor, content):
     return user.post(f"{monitor}/model", {"file": SimpleUploadedFile("mine.bpmn", content)})
 
 
-def test_a_cluster_with_several_cells_offers_no_monitor(user, view, orders):
+def test_only_an_earlier_engine_with_several_cells_offers_no_monitor(user, view, orders):
     Cluster.objects.filter(pk=orders.row.pk).update(size="multicore-8")
+    assert "Create monitor" in text_of(user, f"{view}/monitors")
+    Cluster.objects.filter(pk=orders.row.pk).update(release="1.9.0")
 
     text = text_of(user, f"{view}/monitors")
 
-    assert "Monitors need a cluster of one cell, and this cluster has 8." in text
+    assert "this cluster has 8. To create one, upgrade the cluster to engine 1.10.0 or later." in text
     assert "Create monitor" not in text
+
+
+def test_a_monitor_that_waits_for_cells_names_them_and_counts_no_stuck_cases():
+    progress = {"is_caught_up": False, "pending_count": 0, "awaited_cells": [2, 3]}
+    context = {"monitor": {"id": "orders", "stuck_count": 0, "progress": progress}, "discovery": NO_CASES}
+
+    text = "".join(render_to_string(f"{PARTS}/{name}.html", context) for name in ("progress", "figures"))
+
+    assert "Waiting for cells 2, 3: cases may lack steps" in text
+    assert figures_in(text)["Stuck"] == "Unknown"
 
 
 def test_a_monitor_is_made_from_what_the_cluster_has_seen_and_joins_both_sides(user, view, view_engine):

@@ -94,21 +94,10 @@ def fill_every_cell(cluster, engine, ledger):
     eventually(has_reached_all, "An instance in every cell")
 
 
-def test_a_cluster_with_a_monitor_keeps_its_one_cell(fleet, cluster):
+def test_one_cell_with_a_monitor_becomes_two_under_load_and_kills(fleet, cluster, engine, ledger):
     read_view(cluster, "monitors")
-    path, first = f"{cluster.path}/view/monitors", node_of(cluster.folder.node(0))
-    monitor = fleet.team.api("POST", path, {"name": CANARY, "event_types": ["order.*"]})
-    eventually(lambda: first.report().has_monitors, "The report of the monitor")
-    before = processes_of(cluster)
-
-    assert "It has monitors" in cluster.fail("resize", **with_size("own-2"))
-
-    assert (cluster.healthy()["plan_type"], processes_of(cluster)) == ("small", before)
-    assert fleet.team.request("DELETE", f"{path}/{monitor['id']}").ok
-    eventually(lambda: first.report().has_monitors is False, "The report of the deletion")
-
-
-def test_one_cell_becomes_two_under_load_and_kills(fleet, cluster, engine, ledger):
+    definition = {"id": "orders", "name": CANARY, "processes": ["waiting"], "variable_key": CANARY}
+    fleet.team.api("POST", f"{cluster.path}/view/monitors", definition)
     cluster.back_up()
     with ledger.under_load(engine):
         operation = cluster.request("resize", **with_size("own-2"))
@@ -121,6 +110,12 @@ def test_one_cell_becomes_two_under_load_and_kills(fleet, cluster, engine, ledge
     fill_every_cell(cluster, engine, ledger)
     nodes = fleet.team.api("GET", f"{cluster.path}/nodes")["nodes"]
     assert [(node["cell"], node["leads"]) for node in nodes] == [(1, [1]), (2, [2])]
+
+    def has_read_both_cells():
+        return read_view(cluster, "monitors/orders")["progress"] == {"is_caught_up": True, "pending_count": 0}
+
+    eventually(has_read_both_cells, "The monitor's reading of both cells")
+    assert read_view(cluster, "monitors/orders")["case_count"] == 1
 
 
 def test_a_cell_without_its_disk_is_reported_and_loses_nothing(fleet, cluster, engine, ledger):

@@ -43,6 +43,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
             (`view.actions.erasure.cleanings`).
         is_logs_only: such a cleaning leaves the view's files alone.
         deleted_elsewhere: until such a cleaning is done, the `secret` and the `roots` of each deletion in that cell.
+        deleted_starts: the starts of those `roots`, in the same order. Only the first cell's monitors need them.
         batches: the time and the number of the `roots` of each merged deletion, in their order.
         forgotten_until: some deletions up to this time are no longer among the `roots`, or 0.
     """
@@ -71,6 +72,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     for_cell: int = 0
     is_logs_only: bool = False
     deleted_elsewhere: tuple[tuple[bytes, tuple[str, ...]], ...] = ()
+    deleted_starts: tuple[tuple[int, ...], ...] = ()
     batches: tuple[tuple[int, int], ...] = ()
     forgotten_until: int = 0
 

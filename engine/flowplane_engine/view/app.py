@@ -21,10 +21,12 @@ from flowplane_engine.view.connectors.runtime import HttpConnectors
 from flowplane_engine.view.connectors.settings import ConnectorSettings
 from flowplane_engine.view.drafts.store import DraftStore
 from flowplane_engine.view.events.follower import EventFollower
+from flowplane_engine.view.events.origin import name_own_sources
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.history.follower import Follower, ViewState
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
+from flowplane_engine.view.monitors.dependencies import Dependencies as MonitorDependencies
 from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.monitors.tables import add_wait_functions
 from flowplane_engine.view.node_client.cells import CellViews, SendToCell
@@ -140,7 +142,17 @@ class View:
         self.sources = Sources(
             Dependencies(self.events, self.follower, settings, self.node, self.cells, self._append_for_source), store
         )
-        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
+        for_monitors = MonitorDependencies(
+            database,
+            self.follower,
+            self.events,
+            self.stalls,
+            name_own_sources(settings),
+            self.retention,
+            self.cells,
+            self.erasures.list_erased_elsewhere,
+        )
+        self.monitors = Monitors(for_monitors, store)
         catalogue = ConnectorCatalogue(database, read_models, self.cells)
         self.connectors = HttpConnectors(
             ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)

@@ -24,6 +24,7 @@ from flowplane_engine.view.drafts import routes as drafts
 from flowplane_engine.view.events import routes as events
 from flowplane_engine.view.exports import routes as exports
 from flowplane_engine.view.monitors import case_routes, comparison_routes, key_routes
+from flowplane_engine.view.monitors import cell_routes as monitor_cells
 from flowplane_engine.view.monitors import routes as monitors
 from flowplane_engine.view.performance import routes as performance
 from flowplane_engine.view.playing import routes as playing
@@ -117,6 +118,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     alerts.route,
     exports.route,
     monitors.route,
+    monitor_cells.route,
     case_routes.route,
     comparison_routes.route,
     sources.route,

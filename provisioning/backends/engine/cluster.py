@@ -7,7 +7,15 @@ from dataclasses import replace
 
 from common.errors import Temporary
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
-from provisioning.domain.cells import FIRST_CELL, HELD_BY_MONITORS, cell_of, count_cells, list_cells, log_nodes_of
+from provisioning.domain.cells import (
+    FIRST_CELL,
+    HELD_BY_MONITORS,
+    cell_of,
+    count_cells,
+    list_cells,
+    log_nodes_of,
+    monitors_need_one_cell,
+)
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.operator_notes import with_note
@@ -123,6 +131,7 @@ def with_reports(
     # The first cell's view has the alerts of all cells, and the monitors.
     first = _of_cell(desired.size, FIRST_CELL, reports)
     has_monitors = max((it.has_monitors for it in first if it.has_monitors is not None), default=None)
+    is_held = has_monitors and desired.size.cells > 1 and monitors_need_one_cell(desired.release.version)
     return replace(
         observed,
         archive_failure=max((report.archive_failure for report in reports.values()), default=""),
@@ -132,7 +141,7 @@ def with_reports(
         has_monitors=has_monitors,
         clients={node_id: report.clients for node_id, report in reports.items()},
         sleep=reports[0].sleep if 0 in reports else observed.sleep,
-        waits_for=observed.waits_for or (HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
+        waits_for=observed.waits_for or (HELD_BY_MONITORS if is_held else ""),
     )
 
 

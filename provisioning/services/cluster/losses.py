@@ -12,6 +12,7 @@ from datetime import timedelta
 from django.db.models.functions import Now
 
 from provisioning import policy
+from provisioning.domain.cells import UPGRADE_FOR_MONITORS, monitors_need_one_cell
 from provisioning.domain.enums import BackupState, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.sizing import MIB_PER_GIB
@@ -43,7 +44,10 @@ _CONVERSION_PAUSE = (
     "Commands, jobs, timers and the history pause while the data is copied to the new nodes, which takes longer with "
     "more data."
 )
-_NO_MONITORS = "A cluster with several cells cannot have monitors. If it has any, the resize fails and changes nothing."
+_NO_MONITORS = (
+    "With this engine release, a cluster with several cells cannot have monitors. If it has any, the resize fails and "
+    f"changes nothing. To keep them, first {UPGRADE_FOR_MONITORS}."
+)
 _DEPARTURES_REOPEN = (
     "Tasks may name former members again, as they did at the restored time. Those members’ departures are reopened, "
     "so that an admin can settle them again."
@@ -172,7 +176,8 @@ def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ..
 
 def _describe_growth(row: Cluster, changes: Changes) -> tuple[str, ...]:
     pause = (_CONVERSION_PAUSE,) if "replication_factor" in changes else ()
-    monitors = (_NO_MONITORS,) if "cells" in changes and row.cells_with_data == 1 else ()
+    gets_second_cell = "cells" in changes and row.cells_with_data == 1
+    monitors = (_NO_MONITORS,) if gets_second_cell and monitors_need_one_cell(row.release_id) else ()
     return (*pause, *monitors, *(_describe_messages(row) if "partitions" in changes else ()))
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from provisioning import forecast
 from provisioning import selectors as read
 from provisioning.domain import layouts
+from provisioning.domain.cells import monitors_need_one_cell
 from provisioning.domain.data_loss import name_nodes
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.health import NodeState
@@ -84,7 +85,8 @@ def _list_cured_nodes(row: Cluster, size: Size) -> list[int]:
 
 
 def _cell_refusal(row: Cluster, size: Size) -> str:
-    if size.cells > 1 and row.cells_with_data == 1 and row.lifecycle != Lifecycle.RUNNING:
+    gets_second_cell = size.cells > 1 and row.cells_with_data == 1
+    if gets_second_cell and row.lifecycle != Lifecycle.RUNNING and monitors_need_one_cell(row.release_id):
         return NOT_RUNNING
     # The second cell's nodes would get the ids of the nodes without a log server, and find their data.
     has_spare_nodes = any(it.nodes > it.cells * it.replication_factor for it in (row.size, row.previous_size) if it)

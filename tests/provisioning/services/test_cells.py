@@ -15,7 +15,7 @@ from provisioning import selectors, services
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import Lifecycle, ObservedUsage
 from provisioning.errors import NoCapacity
-from provisioning.models import Cluster, Orphan, Size
+from provisioning.models import Backup, Cluster, Orphan, Size
 from provisioning.services.cluster.clusters import restart_cluster
 from provisioning.services.orphans import preview_adoption
 from tenants.db_time import database_now
@@ -40,6 +40,20 @@ def create(alice, region):
         numbers = {"cells": cells, "nodes": cells * each, "partitions": cells * each, "replication_factor": each}
         Size.objects.create(slug=f"{cells}x{each}", name="Cells", memory_mib=640, disk_mib=1024, **numbers)
     return lambda size, **fields: create_healthy(alice, cluster_request(size=size, **fields))
+
+
+@pytest.fixture
+def create_earlier(create):
+    """Like `create`, with the last engine release whose monitors need one cell."""
+
+    def create_cluster(size):
+        cluster = create(size)
+        Cluster.objects.filter(pk=cluster.pk).update(release="1.9.0")
+        reconcile_now(cluster)
+        reconcile_until_idle(cluster)
+        return reloaded(cluster)
+
+    return create_cluster
 
 
 def target(person, cluster):
@@ -117,8 +131,8 @@ def test_a_refused_resize_says_why(alice, create, first, second, reason):
 
 
 @pytest.mark.parametrize("obstacle", ["monitors", "no room", "more nodes than replicas"])
-def test_a_growth_that_cannot_succeed_touches_nothing(alice, region, create, obstacle):
-    cluster = create("resilient")
+def test_a_growth_that_cannot_succeed_touches_nothing(alice, region, create, create_earlier, obstacle):
+    cluster = (create_earlier if obstacle == "monitors" else create)("resilient")
     nodes = region.clusters[cluster.pk].nodes
     if obstacle == "monitors":
         region.has_monitors = True
@@ -133,13 +147,31 @@ def test_a_growth_that_cannot_succeed_touches_nothing(alice, region, create, obs
 
 
 @pytest.mark.parametrize(("size", "is_warned"), [("small", True), ("2x1", False)])
-def test_only_a_cluster_that_can_have_monitors_is_warned_about_them(alice, create, size, is_warned):
-    preview = services.preview(services.resize_cluster, **target(alice, create(size)), size="3x1")
+def test_an_earlier_engine_that_can_have_monitors_is_warned_about_them(alice, create_earlier, size, is_warned):
+    preview = services.preview(services.resize_cluster, **target(alice, create_earlier(size)), size="3x1")
     assert any("cannot have monitors" in warning for warning in preview.warnings) is is_warned
 
 
-def test_a_growth_needs_the_engines_word_about_monitors(alice, region, create):
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_a_cluster_with_monitors_grows_without_a_warning(alice, region, create, is_suspended):
     cluster = create("small")
+    region.has_monitors = True
+    if is_suspended:
+        services.suspend_cluster(**target(alice, cluster))
+        reconcile_until_idle(cluster)
+    preview = services.preview(services.resize_cluster, **target(alice, cluster), size="2x1")
+    assert "monitors" not in str(preview.warnings)
+
+    assert resize(alice, cluster, "2x1").state == "succeeded"
+
+    if is_suspended:
+        services.resume_cluster(**target(alice, cluster))
+        reconcile_until_idle(cluster)
+    assert (reloaded(cluster).cells_with_data, selectors.cluster(alice.actor, cluster.pk).cells_warning) == (2, "")
+
+
+def test_a_growth_needs_an_earlier_engines_word_about_monitors(alice, region, create_earlier):
+    cluster = create_earlier("small")
     region.has_monitors = None
     operation = services.resize_cluster(**target(alice, cluster), size="2x1")
     reconcile_now(cluster, 2)
@@ -193,18 +225,16 @@ def test_a_copy_keeps_each_partition_in_its_cell(alice, create):
     assert (tested.size, tested.message_partitions) == (desired_of(cluster).size, 1)
 
 
-@pytest.mark.parametrize("use", ["test", "copy", "restore"])
-def test_a_backup_with_monitors_is_restored_although_they_hold_up_the_other_cell(alice, region, create, use):
-    cluster = create("small")
+@pytest.mark.parametrize("use", ["test", "restore"])
+def test_an_earlier_engines_backup_is_restored_although_its_monitors_hold_up_a_cell(alice, region, create_earlier, use):
+    cluster = create_earlier("small")
     backup = create_backup(alice, cluster)
+    Backup.objects.update(release="1.9.0")
     resize(alice, cluster, "2x1")
     region.has_monitors, region.open_partitions = True, 1
 
     if use == "test":
         operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    elif use == "copy":
-        request = cluster_request(size="2x1", name="copy", from_backup=backup.pk)
-        operation = services.create_cluster(actor=alice.actor, request=request)
     else:
         operation = services.restore_backup(**target(alice, cluster), backup_id=backup.pk)
     reconcile_until_idle(operation.cluster)
@@ -218,8 +248,8 @@ def test_a_backup_with_monitors_is_restored_although_they_hold_up_the_other_cell
         assert not selectors.cluster(alice.actor, operation.cluster.pk).cells_warning
 
 
-def test_a_resize_does_not_succeed_while_a_late_monitor_holds_up_its_cell(alice, region, create):
-    cluster = create("small")
+def test_a_resize_does_not_succeed_while_a_late_monitor_holds_up_its_cell(alice, region, create_earlier):
+    cluster = create_earlier("small")
     services.resize_cluster(**target(alice, cluster), size="2x1")
     reconcile_now(cluster)
     region.has_monitors, region.open_partitions = True, 1

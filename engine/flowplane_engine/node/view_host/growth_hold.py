@@ -1,4 +1,4 @@
-"""Keeps a cluster from adding a cell while it has monitors, or while that cell lacks the cluster's settings."""
+"""Keeps a cluster from adding a cell while that cell lacks the cluster's settings."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
 
 _CHECK_SECONDS: Final = 0.5
 _NO_ACTIVE_VIEW: Final = "The history of cell 1 has not started yet."
-_MONITORS: Final = "A cluster with monitors cannot have several cells. Delete the monitors, or go back to one cell."
 _NO_SETTINGS: Final = "Cell {} does not run yet, or its history has not yet got the cluster's settings."
 _NO_RESTORE_POINT: Final = "The cluster writes a restore point first. If this lasts, check the backup store."
 
@@ -59,8 +58,6 @@ class GrowthHold:
         report = self._find_active()
         if report is None or report.has_monitors is None:
             return _NO_ACTIVE_VIEW
-        if report.has_monitors:
-            return _MONITORS
         if report.prepared_cells < self._node.layout.cells:
             return _NO_SETTINGS.format(report.prepared_cells + 1)
         return None

@@ -6,14 +6,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.view.monitors.counts import Touched, recounting
-from flowplane_engine.view.monitors.names import Names, delete_unused_names
+from flowplane_engine.view.monitors.names import Activity, Names, delete_unused_names
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
     from flowplane_engine.view.history.losses import LossCounter
-    from flowplane_engine.view.monitors.names import Activity
 
 MAX_STEPS: Final = 500
 _DELETED_AT_ONCE: Final = 4000

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
-    from flowplane_engine.view.monitors.engine_steps import EngineSteps
+    from flowplane_engine.view.monitors.changed_instances import ChangedInstances
 
 _NOTE_VARIABLE: Final = "WHEN new.scope = new.instance BEGIN SELECT note_change(new.instance, new.name); END"
 _TRIGGERS: Final = (
@@ -28,11 +28,11 @@ class Changes:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
-        self._readers: Sequence[EngineSteps] = ()
+        self._readers: Sequence[ChangedInstances] = ()
         self._build = count_rebuilds(database)
         database.create_function("note_change", 2, self._note)
 
-    def report_to(self, readers: Sequence[EngineSteps]) -> None:
+    def report_to(self, readers: Sequence[ChangedInstances]) -> None:
         """Replace the readers. Without any, the view's writes cost nothing more."""
         self._readers = readers
         for number, trigger in enumerate(_TRIGGERS):

@@ -33,6 +33,7 @@ _MAX_MODEL_BYTES: Final = 1024 * 1024
 _VARIANTS: Final = "SELECT id, activities, count FROM monitor_variants WHERE monitor = ? ORDER BY 3 DESC, 1 LIMIT 500"
 _NO_MODEL: Final = "The monitor has no model. Give it a BPMN file that shows how its cases should go."
 _COMPUTING: Final = "The cases are being compared with the model."
+_AWAITS_CELL: Final = "The comparison waits for cell {}, because the cases may lack the steps that happened there."
 _NOT_INSTALLED: Final = (
     "This engine lacks the extra that compares cases with a model. An operator can build its image with "
     "--build-arg EXTRA=conformance, or install flowplane-engine[conformance]."
@@ -109,6 +110,8 @@ def get_comparison(request: MonitorRequest) -> schemas.Comparison:
         return _report("no_model", _NO_MODEL, None)
     if not is_installed():
         return _report("not_installed", _NOT_INSTALLED, comparison.model)
+    if cells := tracker.awaited_cells:
+        return _report("computing", _AWAITS_CELL.format(cells[0]), comparison.model)
     cases = read_cases(tracker, request.database, request.now)
     is_current = request.run_in_turn(lambda _: comparisons.refresh(comparison, cases, request.now))
     if comparison.outcome is None:

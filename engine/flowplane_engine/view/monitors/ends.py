@@ -23,7 +23,8 @@ _LAST_STOPPED: Final = """
 SELECT (SELECT instance FROM monitor_steps WHERE case_number = number AND activity = ?1 ORDER BY time DESC)
 FROM monitor_cases WHERE last_activity = ?1 AND number NOT IN (SELECT number FROM running_cases)
 ORDER BY last_at DESC LIMIT 1"""
-_STATE: Final = "SELECT (SELECT state FROM instances WHERE key = ?)"
+_STATE: Final = "SELECT state FROM instances WHERE key = ?"
+_OTHER_STATE: Final = "SELECT state FROM other_instances WHERE key = ?"
 
 
 class Ends:
@@ -112,5 +113,6 @@ class Ends:
         """A model may end without an end event, and the end event of a subprocess ends no instance."""
         if (stopped := self._database.execute(_LAST_STOPPED, (number,)).fetchone()) is None:
             return False
-        (state,) = self._history.execute(_STATE, stopped).fetchone()
+        own = self._history.execute(_STATE, stopped).fetchone()
+        (state,) = own or self._database.execute(_OTHER_STATE, stopped).fetchone() or (None,)
         return bool(state != "active" if activity.kind == "endEvent" else state == "completed")

@@ -55,7 +55,10 @@ ORDER BY last_at DESC LIMIT ?"""
 
 def describe_progress(tracker: Tracker) -> schemas.MonitorProgress:
     """Return whether a response is complete."""
-    return {"is_caught_up": tracker.is_caught_up, "pending_count": tracker.pending_count}
+    progress: schemas.MonitorProgress = {"is_caught_up": tracker.is_caught_up, "pending_count": tracker.pending_count}
+    if cells := tracker.awaited_cells:
+        progress["awaited_cells"] = cells
+    return progress
 
 
 def read_totals(tracker: Tracker, now: int) -> schemas.Totals:

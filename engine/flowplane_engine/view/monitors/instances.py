@@ -12,8 +12,7 @@ from flowplane_engine.view.monitors.names import CANCELLATION, Activity
 
 if TYPE_CHECKING:
     import sqlite3
-
-    from flowplane_engine.view.monitors.definition import Monitor
+    from collections.abc import Sequence
 
 _LAST_RANK: Final = 2**63 - 1
 # An instance and its callers, the nearest first, each with one of its variables.
@@ -26,7 +25,8 @@ WITH RECURSIVE chain (key, process_id, caller, depth) AS (
     (SELECT {select_value("v")} FROM {variables_of("chain.key")} v WHERE scope = chain.key AND name = ?)
 FROM chain ORDER BY depth"""
 _INSTANCE: Final = """
-SELECT i.started_at, i.is_partial, i.state, i.ended_at, d.name
+SELECT i.started_at, i.is_partial, i.state, i.ended_at, d.name, coalesce(i.root, i.key),
+    coalesce((SELECT started_at FROM instances WHERE key = coalesce(i.root, i.key) AND NOT is_partial), 0)
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
 # An element has the name that its latest version gives it. Its compensation ends it a second time.
 _COMPLETED: Final = f"""
@@ -46,6 +46,7 @@ class Instance(NamedTuple):
         is_partial: it may have done more before, or at any time if this is `SHORTENED`.
         completed: the id of each completed element's activity, by the element instance's key.
         steps: empty while it has no business key.
+        root, root_started_at: its top-level instance, and the start of that, or 0 if it is not known.
     """
 
     business_key: str | None
@@ -54,7 +55,9 @@ class Instance(NamedTuple):
     is_partial: int
     completed: dict[int, str]
     steps: list[Step]
-    is_running: bool
+    state: str
+    root: int
+    root_started_at: int
 
 
 class Instances:
@@ -64,10 +67,10 @@ class Instances:
         variable: the name of the one that holds the business key.
     """
 
-    def __init__(self, database: sqlite3.Connection, monitor: Monitor) -> None:
+    def __init__(self, database: sqlite3.Connection, processes: Sequence[str], variable_key: str) -> None:
         self._database = database
-        self._processes = monitor.processes
-        self.variable, *self._key_path = split_path(monitor.variable_key)
+        self._processes = processes
+        self.variable, *self._key_path = split_path(variable_key)
 
     def read(self, key: int) -> Instance | None:
         """Return an instance, unless it is none of the monitor's or the view has deleted it."""
@@ -78,7 +81,7 @@ class Instances:
         business_key = next(filter(None, keys), None)
         system = monitored[0][1]
         is_called = monitored[-1][0] > 0
-        started_at, is_partial, state, ended_at, name = self._database.execute(_INSTANCE, (key,)).fetchone()
+        started_at, is_partial, state, ended_at, name, *root = self._database.execute(_INSTANCE, (key,)).fetchone()
         rows = self._database.execute(_COMPLETED, (key,)).fetchall()
         if state == "canceled" and not is_called:
             rows.append((key, ended_at, f"{system}/(canceled)", f"{name} canceled", CANCELLATION))
@@ -88,7 +91,7 @@ class Instances:
             if business_key and time is not None
         ]
         completed = {row[0]: row[2] for row in rows}
-        return Instance(business_key, is_called, started_at, is_partial, completed, steps, is_running=state == "active")
+        return Instance(business_key, is_called, started_at, is_partial, completed, steps, state, *root)
 
     def list_called(self, key: int) -> list[int]:
         """Return the instances that an instance has called."""

@@ -7,49 +7,40 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.messages import Section
+from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.events.file import LaterFormat
-from flowplane_engine.view.events.origin import name_own_sources
+from flowplane_engine.view.monitors.cell_readers import CellReaders
 from flowplane_engine.view.monitors.definition import Monitor
-from flowplane_engine.view.monitors.dependencies import Dependencies
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-    from flowplane_engine.protocol.messages import ViewSettings
-    from flowplane_engine.view.events.store import EventStore
-    from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.history.losses import LossCounter
+    from flowplane_engine.view.monitors.dependencies import Dependencies
     from flowplane_engine.view.monitors.tracker import Tracker
     from flowplane_engine.view.monitors.trackers import Trackers
     from flowplane_engine.view.queries.scans import Scans
-    from flowplane_engine.view.settings.retention import Retention
     from flowplane_engine.view.settings.store import SettingsStore
-    from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
 
 # With `MAX_STALLS` in all, no alert would close.
 _MAX_STALLS: Final = 100
+_POLLED_MS: Final = SECOND
 
 
 class Monitors:
     """The definitions have a file of their own, so they outlive damage to the events' file.
 
     Attributes:
-        definitions: by their ids.
+        definitions: by their ids. Only the first cell has any.
+        cell_readers: what any other cell reads for them.
     """
 
-    def __init__(
-        self,
-        database: sqlite3.Connection,
-        follower: Follower,
-        events: EventStore,
-        stalls: StallFinder,
-        settings: ViewSettings,
-        store: SettingsStore,
-        retention: Retention,
-    ) -> None:
-        self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings), retention)
+    def __init__(self, around: Dependencies, store: SettingsStore) -> None:
+        self.cell_readers = CellReaders(around.database, around.follower)
+        self._around = around
+        self._polled_at = 0
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
         self._store = store
@@ -94,8 +85,17 @@ class Monitors:
         self.definitions.delete(monitor_id)
         self._follow(trackers)
 
+    async def poll_cells(self, now: int) -> None:
+        """Read what has just happened in the other cells, as far as one response of each goes."""
+        if self._trackers:
+            self._polled_at = now
+            await self._trackers.poller.refresh()
+
     async def refresh_stalls(self, scans: Scans, now: int, monitor_id: str = "") -> None:
         """Run the searches behind `find_stalls` as scans, by default for all monitors."""
+        # One search for problems comes here several times.
+        if not 0 <= now - self._polled_at < _POLLED_MS:
+            await self.poll_cells(now)
         for tracker in self._list_trackers():
             if monitor_id in ("", tracker.monitor.id) and tracker.is_evaluated:
                 await tracker.stalls.refresh(scans, tracker.monitor, now)
@@ -117,6 +117,9 @@ class Monitors:
 
     async def run(self) -> None:
         """Run until this is cancelled."""
+        await asyncio.gather(self._run_trackers(), self.cell_readers.run())
+
+    async def _run_trackers(self) -> None:
         await self._is_open.wait()
         await self.open().run()
 

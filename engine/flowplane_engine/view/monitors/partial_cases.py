@@ -23,11 +23,13 @@ _LONGEST: Final = "SELECT coalesce(max(total_ms / count), 0) FROM monitor_varian
 _PARTIAL_INSTANCES: Final = """
 SELECT json_group_array(key) FROM instances
 WHERE state IN ('active', 'completed', 'canceled', 'unknown') AND started_at <= ? AND is_partial"""
+_OTHER_PARTIAL_INSTANCES: Final = "SELECT key FROM other_instances WHERE started_at <= :known_since AND is_partial"
 _DOUBTFUL: Final = """
 SELECT variant, is_open, is_partial, count(*) FROM (
     SELECT variant, {is_open} AS is_open, CASE
         WHEN {within} OR first_at <= :known_since AND {is_open}
             OR number IN (SELECT case_number FROM json_each(:instances) CROSS JOIN monitor_steps ON instance = value)
+            OR number IN (SELECT case_number FROM monitor_steps WHERE instance IN ({others}))
         THEN 1 WHEN {after} THEN 0 END AS is_partial
     FROM monitor_cases WHERE monitor = :monitor AND NOT is_truncated
 ) WHERE is_partial IS NOT NULL GROUP BY 1, 2, 3"""
@@ -62,6 +64,7 @@ def count_partial_cases(
     reach_ms = max(execute(_LONGEST, (tracker.number,)).fetchone()[0], DAY)
     query = _DOUBTFUL.format(
         is_open=_IS_OPEN,
+        others=_OTHER_PARTIAL_INSTANCES,
         within=" OR ".join(f"first_at <= {gap.until} AND last_at > {gap.since}" for gap in gaps),
         after=" OR ".join(f"first_at BETWEEN {gap.until} AND {gap.until + reach_ms}" for gap in gaps),
     )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
     make_etag,
@@ -48,6 +48,7 @@ def _catch_up(request: MonitorRequest) -> Iterator[None]:
 
 
 async def _refresh_stalls(request: MonitorRequest) -> None:
+    await request.view.monitors.poll_cells(request.now)
     await request.view.monitors.refresh_stalls(request.view.scans, request.now, request.name)
 
 
@@ -92,11 +93,6 @@ def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
 
     The monitor begins with the history that the cluster has.
     """
-    if request.view.settings.cells > 1:
-        detail = (
-            "A cluster with several cells cannot have monitors, because the steps of a case lie in different cells."
-        )
-        raise Refused(detail, RpcStatus.UNIMPLEMENTED)
     monitor = _read_monitor(body, "", request.view.follower.progress.now)
     monitors = request.view.monitors
     if monitor.id in monitors.definitions:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
+from typing import Annotated, NotRequired, Literal, NotRequired, TypeAlias, TypedDict
 
 from flowplane_engine.protocol.types import Attributed, Input, Key, Page, PageQuery, Tagged, about
 from flowplane_engine.view.monitors.definition import Definition
@@ -38,6 +38,12 @@ class MonitorProgress(TypedDict):
 
     is_caught_up: Annotated[bool, about("If false, the monitor's figures lack some events or instances.")]
     pending_count: Annotated[int, about("The events and instances that it is known to have left to read.")]
+    awaited_cells: NotRequired[
+        Annotated[
+            list[int],
+            about("The cells that do not answer, or whose history is behind. Meanwhile no case counts as stuck."),
+        ]
+    ]
 
 
 class LeftOut(TypedDict):

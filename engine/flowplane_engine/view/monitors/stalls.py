@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.monitors.definition import Monitor
     from flowplane_engine.view.monitors.ends import Ends
     from flowplane_engine.view.monitors.names import Activity
+    from flowplane_engine.view.monitors.other_cells import OtherCells
     from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.stalls.baselines import Baseline
     from flowplane_engine.view.stalls.finder import StallFinder
@@ -74,6 +75,7 @@ class CaseStalls:
         self,
         cases: Cases,
         in_engine: StallFinder,
+        others: OtherCells,
         baselines: ActivityBaselines,
         list_gaps: Callable[[], list[Gap]],
         find_ends: Callable[[int], Ends],
@@ -83,6 +85,7 @@ class CaseStalls:
         self._database = cases.database
         self._number = cases.monitor
         self._in_engine = in_engine
+        self._others = others
         self._baselines = baselines
         self._last = _Result({})
         self._forget_count = 0
@@ -172,8 +175,8 @@ class CaseStalls:
                     ]
                     self._database.executemany(_UNMARK_UNKNOWN, unknown)
         if monitor.processes:
-            stuck = self._in_engine.list_instances(now)
-            self._database.execute(_MARK_IN_ENGINE, (self._number, stuck, to_json(ends.given)))
+            for stuck in (self._in_engine.list_instances(now), *(it.stuck for it in self._others.read_all().values())):
+                self._database.execute(_MARK_IN_ENGINE, (self._number, stuck, to_json(ends.given)))
         return {
             number: _describe(monitor, activities[number], baselines[number], count, since, now)
             for number, count, since in self._database.execute(_SUMMARIZE, (self._number,)).fetchall()

@@ -10,6 +10,7 @@ import math
 from itertools import product
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.monitors.other_instances import OTHER_INSTANCE_TABLES
 from flowplane_engine.view.monitors.running import RUNNING_TABLES
 
 if TYPE_CHECKING:
@@ -26,6 +27,10 @@ _TABLES: Final = """
 -- to the number `event`, and the engine's records up to the time `as_of`.
 CREATE TABLE IF NOT EXISTS monitor_positions (monitor INTEGER PRIMARY KEY AUTOINCREMENT, selection TEXT UNIQUE,
     event INT DEFAULT 0, as_of INT DEFAULT 0, keyless_count INT DEFAULT 0, excess_count INT DEFAULT 0);
+-- The same `as_of` for each other cell, and the periods whose instances one has deleted before the monitor read them.
+CREATE TABLE IF NOT EXISTS monitor_cell_positions (monitor INT, cell INT, as_of INT, PRIMARY KEY (monitor, cell))
+    WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS monitor_gaps (monitor INT, since INT, until INT, PRIMARY KEY (monitor, since)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS monitor_activities (number INTEGER PRIMARY KEY AUTOINCREMENT, monitor INT, id TEXT,
     name TEXT, kind TEXT, UNIQUE (monitor, id));
 CREATE TABLE IF NOT EXISTS monitor_systems (number INTEGER PRIMARY KEY AUTOINCREMENT, monitor INT, id TEXT,
@@ -80,7 +85,7 @@ _KEYS_OF_COUNTS: Final = {
 
 def create_tables(database: sqlite3.Connection) -> None:
     """Create what is missing, and the functions that the queries use."""
-    database.executescript(_TABLES + RUNNING_TABLES)
+    database.executescript(_TABLES + RUNNING_TABLES + OTHER_INSTANCE_TABLES)
     for (table, key), change in product(_KEYS_OF_COUNTS.items(), ("INSERT", "UPDATE")):
         is_same = " AND ".join(f"{column} = new.{column}" for column in key)
         database.execute(

@@ -10,6 +10,8 @@ from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.readers import is_scanning
 from flowplane_engine.view.monitors.cases import Cases
 from flowplane_engine.view.monitors.changes import Changes
+from flowplane_engine.view.monitors.other_cells import OtherCells
+from flowplane_engine.view.monitors.polling import Poller
 from flowplane_engine.view.monitors.tables import create_tables
 from flowplane_engine.view.monitors.tracker import Tracker
 
@@ -39,6 +41,8 @@ class Trackers:
         self._database = around.events.database
         self._changes = Changes(around.database)
         self._trackers: dict[str, Tracker] = {}
+        self.others = OtherCells(around.cells, around.follower)
+        self.poller = Poller(around, self.others, self._list_with_processes)
         # The time before which cases are to be deleted, by the numbers of their monitors.
         self._deletions: dict[int, int] = {}
         self._planned_at = 0
@@ -50,6 +54,9 @@ class Trackers:
         if not is_scanning():
             self._changes.check_build()
         return self._trackers
+
+    def _list_with_processes(self) -> list[Tracker]:
+        return [it for it in self._trackers.values() if it.monitor.processes]
 
     def follow(self, monitors: Sequence[Monitor], *, is_complete: bool) -> None:
         """Replace the monitors. One that selects the same steps as before keeps its cases.
@@ -68,14 +75,21 @@ class Trackers:
         for tracker in known.values():
             tracker.stalls.forget()
         for monitor, number in zip(monitors, numbers, strict=True):
-            tracker = trackers[monitor.id] = known.get(number) or Tracker(monitor, number, self._around)
+            tracker = trackers[monitor.id] = known.get(number) or Tracker(monitor, number, self._around, self.others)
             tracker.monitor = monitor
         self._trackers = trackers
-        self._changes.report_to([it.engine_steps for it in self._trackers.values() if it.engine_steps])
+        self._changes.report_to([it.own_instances for it in self._trackers.values() if it.own_instances])
 
     async def run(self) -> None:
         """Run until this is cancelled."""
+        try:
+            await self._work()
+        finally:
+            self.poller.cancel()
+
+    async def _work(self) -> None:
         while True:
+            self.poller.keep_running()
             has_more = self.delete_some()
             for monitor_id in list(self._trackers):
                 await asyncio.sleep(0)
@@ -130,8 +144,10 @@ class Trackers:
 
     def _delete_some(self, number: int) -> None:
         if not Cases(self._database, number).delete_some(self._deletions[number]):
-            del self._deletions[number]
-            self._database.execute("DELETE FROM monitor_positions WHERE monitor = ? AND selection IS NULL", (number,))
+            execute = self._database.execute
+            execute("DELETE FROM monitor_gaps WHERE monitor = ? AND until < ?", (number, self._deletions.pop(number)))
+            if execute("DELETE FROM monitor_positions WHERE monitor = ? AND selection IS NULL", (number,)).rowcount:
+                execute("DELETE FROM monitor_cell_positions WHERE monitor = ?", (number,))
 
     def _delete_with_events(self, last_number: int) -> None:
         """Delete the cases that have had no step since these events. The first go now, so that their space counts."""

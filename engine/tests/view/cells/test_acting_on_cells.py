@@ -242,6 +242,7 @@ def test_the_sample_is_added_once_and_removed_from_both_cells(client):
     orders = find_orders()
     assert sorted(it["state"] for it in orders) == ["ACTIVE"] * 6 + ["COMPLETED"] * 2
     assert [it["businessId"] for it in orders if it["hasIncident"]] == ["A-1003"]
+    wait_until(lambda: client.ask("monitors/flowplane-sample-shop")["case_count"] == 8)
     wait_until(lambda: client.request("DELETE", "sample").status_code != 503)
     assert (find_orders(), client.ask("sample")["is_present"]) == ([], False)
 

@@ -15,7 +15,7 @@ from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 
-MONITOR = {"name": "Orders", "event_types": ["*"]}
+MONITOR = {"name": "Orders", "processes": ["process"], "variable_key": "order"}
 
 
 def test_every_cell_has_a_change_when_it_is_acknowledged(cluster, second):
@@ -73,7 +73,7 @@ def test_a_cell_that_was_down_gets_the_changes_before_it_exports(cluster, first,
     assert read_stored(cluster.nodes[1], "retention")[0]["completed_days"] == 50
 
 
-def test_monitors_hold_a_growth_and_the_new_cell_begins_with_the_settings(tmp_path, receiver):
+def test_a_new_cell_begins_with_the_settings_and_joins_the_monitors(tmp_path, receiver):
     with running_cells(tmp_path, cells=1) as cluster, CellClient(cluster.nodes[0].port, retries=True) as client:
         node = cluster.nodes[0]
         client.change("POST", "monitors", **MONITOR)
@@ -84,18 +84,18 @@ def test_monitors_hold_a_growth_and_the_new_cell_begins_with_the_settings(tmp_pa
         cluster.set_cells(2)
         node.stop()
         cluster.start(0, 1)
-        wait_until(lambda: read_stored(cluster.nodes[1], "exports"), cluster.errors)
-        wait_until(lambda: "Delete the monitors" in node.status()["growth_obstacle"])
-        assert node.status()["open_partitions"] == 1
-        client.change("DELETE", "monitors/orders")
         cluster.wait_until_grown()
+        assert read_stored(cluster.nodes[1], "exports")
 
         keys = client.start_in_each()
         assert all("traceparent" in job.customHeaders for job in wait_until(lambda: cluster.poll("pay", node_id=1)))
         assert read_stored(cluster.nodes[1], "first_cell")[0]["name"] == str(node.folder)
         wait_until(lambda: sorted(list_started(receiver, "/events")) == sorted(keys))
-        assert_refused(client.request("POST", "monitors", json=MONITOR), 501, "several cells")
-        assert (node.status()["has_monitors"], node.status()["growth_obstacle"]) == (False, None)
+        assert node.status()["growth_obstacle"] is None
+        key = client.start_in(2, order="17")
+        assert key in {it["instance_key"] for it in client.ask("monitors/orders/steps", key="17")["items"]}
+        # A gap would keep the earlier cases from being reported.
+        assert "gaps" not in client.ask("instances")["view"]
 
 
 @pytest.mark.chaos

@@ -37,6 +37,7 @@ class Cleaning(msgspec.Struct):
     is_logs_only: bool = True
     quoted_places: frozenset[tuple[str, str]] = frozenset()
     deleted_elsewhere: tuple[tuple[bytes, tuple[str, ...]], ...] = ()
+    deleted_starts: tuple[tuple[int, ...], ...] = ()
 
 
 class CleaningProgress(msgspec.Struct):
@@ -90,6 +91,8 @@ class Cleanings:
             cleaning.is_logs_only = False
         if cell == FIRST_CELL:
             # Its files may have this cell's data too: alerts quote incidents and keys, and repairs have variables.
+            # Its monitors have the steps of the deleted instances.
+            cleaning.deleted_starts = tuple(tuple(it.roots.values()) for it in erasures if it.is_deletion)
             cleaning.quoted_places = frozenset(place for it in erasures for place in it.quoted_places)
             cleaning.is_logs_only = False
         while True:

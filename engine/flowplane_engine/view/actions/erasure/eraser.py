@@ -143,6 +143,10 @@ class Eraser:
             removal.remove_evaluations(self._database, keys)
             await asyncio.sleep(0)
         if self._events is not None:
+            for keys in search.find_other_instances(self._events):
+                if keys:
+                    removal.remove_from_monitors(self._events, keys)
+                await asyncio.sleep(0)
             for steps in search.find_steps(self._events):
                 removal.remove_steps(self._events, steps)
                 await asyncio.sleep(0)

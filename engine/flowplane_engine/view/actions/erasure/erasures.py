@@ -26,10 +26,11 @@ from flowplane_engine.view.history.tables.database import count_rebuilds
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.monitors.other_instances import Lineage
     from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.queries.scans import Scans
@@ -101,6 +102,7 @@ class Erasures:
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
         self._erased_mark = ""
+        self._searches_elsewhere: dict[tuple[str, ...], Search] = {}
         self._checked_event = 0
         self._rests_until = 0.0
         self._deletions_wait_until = 0.0
@@ -117,6 +119,16 @@ class Erasures:
     def list_with_restored(self) -> list[Erasure]:
         """Return all that apply to the view's files, also those of a restore that are not stored yet."""
         return [it for it in (*self.entries.values(), *self._restored.entries) if not it.is_logs_only]
+
+    def list_erased_elsewhere(self, instances: Sequence[Lineage]) -> list[int]:
+        """Return the keys of those instances of other cells that an erasure names, even an unfinished one."""
+        erasures = [it for it in self.list_with_restored() if it.deleted_elsewhere or (it.roots and not it.is_deletion)]
+        if not erasures or not instances:
+            return []
+        ids = tuple(it.id for it in erasures)
+        if ids not in self._searches_elsewhere:
+            self._searches_elsewhere = {ids: Search(erasures, self._key_sources)}
+        return [it.key for it in instances if self._searches_elsewhere[ids].names_lineage(it)]
 
     @property
     def may_be_undone(self) -> bool:
@@ -153,7 +165,7 @@ class Erasures:
             self._has_news.set()
         erasure = self.entries[cleaning.id]
         if erasure.clean_at and erasure.deleted_elsewhere:
-            self.entries.put(replace(erasure, deleted_elsewhere=()))
+            self.entries.put(replace(erasure, deleted_elsewhere=(), deleted_starts=()))
         return CleaningProgress(bool(erasure.clean_at), self.list_obstacles(erasure))
 
     def draft(self, now: int, own_sources: tuple[str, ...]) -> Erasure:

@@ -43,8 +43,7 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     """Delete instances that have ended. Their own rows go last, so that the next pass finds them after a crash."""
     listed = (json.dumps(keys),)
     if events is not None and has_cases(events):
-        remove_steps(events, events.execute(f"{_STEPS} WHERE instance {_LISTED}", listed).fetchall())
-        events.execute(f"DELETE FROM monitor_keyless WHERE instance {_LISTED}", listed)
+        remove_from_monitors(events, keys)
     query = f"""SELECT process_id, element_id, substr(message, 1, {_QUOTED_LENGTH})
         FROM incidents CROSS JOIN steps ON id = step WHERE message != '' AND instance {_LISTED}"""
     if incidents := set(database.execute(query, listed)):
@@ -56,6 +55,13 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     database.execute(f"DELETE FROM interventions WHERE instance {_LISTED}", listed)
     database.execute(f"DELETE FROM task_notes WHERE instance {_LISTED}", listed)
     delete_instances(database, list(zip(keys)))
+
+
+def remove_from_monitors(events: sqlite3.Connection, keys: list[int]) -> None:
+    """Delete what the monitors have of these instances."""
+    listed = (json.dumps(keys),)
+    remove_steps(events, events.execute(f"{_STEPS} WHERE instance {_LISTED}", listed).fetchall())
+    events.execute(f"DELETE FROM monitor_keyless WHERE instance {_LISTED}", listed)
 
 
 def _remove_correlation_keys(database: sqlite3.Connection, listed: tuple[str]) -> None:

@@ -14,6 +14,7 @@ from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.shared_variables import VARIABLE_SOURCES
 from flowplane_engine.view.history.tables.topics import hash_key, split_topic
 from flowplane_engine.view.monitors.event_steps import locate_key
+from flowplane_engine.view.monitors.other_instances import LINEAGES, Lineage
 
 if TYPE_CHECKING:
     import sqlite3
@@ -67,7 +68,7 @@ class Search:
         self._shared = {digest for it in erasures for digest in it.shared_attachments}
         self._cleanings = [it for it in erasures if it.for_cell]
         self._deleted_elsewhere = [
-            (it.id, secret, frozenset(digests)) for it in erasures for secret, digests in it.deleted_elsewhere
+            (it.id, secret, starts) for it in erasures for secret, starts in _list_deleted_elsewhere(it)
         ]
         self._has_instances = self._has_roots or self._has_deletions or bool(self._deleted_elsewhere)
         self._by_digest: dict[str, list[Erasure]] = {}
@@ -260,6 +261,30 @@ class Search:
             erased = [key for key, time in dict(rows).items() if self.names(key, time)]
             yield [step for key in erased for step in database.execute(query, (key,)).fetchall()]
 
+    def find_other_instances(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of the other cells' instances of which monitors have steps."""
+        has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'other_instances'").fetchone()
+        if has_table and (self._has_roots or self._deleted_elsewhere):
+            for rows in _scan(database, "key", f"{LINEAGES} WHERE 1"):
+                yield [row[0] for row in rows if self.names_lineage(Lineage(*row))]
+
+    def names_lineage(self, instance: Lineage) -> bool:
+        """Return whether another cell's instance was deleted, or belongs to an erased tree."""
+        found = set()
+        for key, start in {(instance.key, instance.started_at), (instance.root, instance.root_started_at)}:
+            for digest in (make_digest(secret, key) for secret in self._secrets):
+                for it in self._by_digest.get(digest, ()):
+                    # The start is by the other cell's clock.
+                    is_earlier = start <= max((it.created_at, *it.cell_times.values()))
+                    if is_earlier and self._is_same_instance(it, it.roots[digest], start):
+                        found.add(it.id)
+        for cleaning, secret, starts in self._deleted_elsewhere:
+            deleted_start = starts.get(make_digest(secret, name_deletion(instance.key)))
+            if deleted_start is not None and (deleted_start in (0, instance.started_at) or not instance.started_at):
+                found.add(cleaning)
+        self.matched |= found
+        return bool(found)
+
     def _is_same_instance(self, erasure: Erasure, erased_start: int, start: int) -> bool:
         """All clusters give out the same keys, so in another one's data only a known start proves that."""
         if start and start == erased_start:
@@ -273,6 +298,15 @@ class Search:
         if self._hint:
             return f"instr({column}, '{self._hint}')"
         return str(int(self._has_keys))
+
+
+def _list_deleted_elsewhere(cleaning: Erasure) -> Iterator[tuple[bytes, dict[str, int]]]:
+    """Yield each deletion's secret, and the start of each instance by its digest. Without a start, it is 0."""
+    for index, (secret, digests) in enumerate(cleaning.deleted_elsewhere):
+        if cleaning.deleted_starts:
+            yield secret, dict(zip(digests, cleaning.deleted_starts[index], strict=True))
+        else:
+            yield secret, dict.fromkeys(digests, 0)
 
 
 def _covers(erasure: Erasure, place: object) -> bool:

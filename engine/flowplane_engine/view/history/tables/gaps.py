@@ -21,17 +21,23 @@ class Gap(NamedTuple):
     until: int
 
 
-def add_gap(database: sqlite3.Connection, kind: GapKind, since: int, until: int) -> None:
-    """Store a gap, and merge it with those that it touches. This works inside and outside a transaction."""
+def merge_gaps(given: Iterable[Gap]) -> list[Gap]:
+    """Return at most `MAX_GAPS` gaps that cover the given ones and do not touch, the oldest first."""
     gaps: list[Gap] = []
-    for gap in sorted([*list_gaps(database, kind), Gap(min(since, until), until)]):
+    for gap in sorted(given):
         if gaps and gap.since <= gaps[-1].until:
             gaps[-1] = Gap(gaps[-1].since, max(gaps[-1].until, gap.until))
         else:
             gaps.append(gap)
-    if len(gaps) > MAX_GAPS:
+    while len(gaps) > MAX_GAPS:
         _, index = min((later.since - gap.until, index) for index, (gap, later) in enumerate(pairwise(gaps)))
         gaps[index : index + 2] = [Gap(gaps[index].since, gaps[index + 1].until)]
+    return gaps
+
+
+def add_gap(database: sqlite3.Connection, kind: GapKind, since: int, until: int) -> None:
+    """Store a gap, and merge it with those that it touches. This works inside and outside a transaction."""
+    gaps = merge_gaps([*list_gaps(database, kind), Gap(min(since, until), until)])
     # The new rows cover the old ones, so a crash between the statements loses no gap.
     (last,) = database.execute("SELECT max(rowid) FROM gaps").fetchone()
     rows = ", ".join(["(?, ?, ?)"] * len(gaps))

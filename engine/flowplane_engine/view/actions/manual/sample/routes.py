@@ -61,8 +61,7 @@ async def add_sample(request: _Request) -> schemas.SampleShop:
         await view.node.catch_up()
         await place_orders(request, await models.deploy(request))
         monitors = view.monitors.definitions
-        # A cluster with several cells has no monitors.
-        has_room = len(monitors) < MAX_MONITORS and view.events.has_space and not view.follower.progress.cells.size
+        has_room = len(monitors) < MAX_MONITORS and view.events.has_space
         if PROCESS_ID not in monitors and has_room:
             with writing("monitors"):
                 view.monitors.put(_make_monitor(request))
