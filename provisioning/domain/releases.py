@@ -93,7 +93,9 @@ class Feature(Enum):
     )
     CONNECTION_RESERVE = "A full node still admits the console, and reports the limits that refuse its clients."
     JOB_TYPE_LISTS = "A credential can be limited to job types."
-    MONITORS_WITH_CELLS = "A cluster with several cells can have monitors, and a suspended cluster can get a second cell."
+    MONITORS_WITH_CELLS = (
+        "A cluster with several cells can have monitors, and a suspended cluster can get a second cell."
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from click.testing import CliRunner
 import flowplane_client
 from console.forms.credentials import PRESETS
 from flowplane_client.assistant.shortening import encode_result
-from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools
+from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools, Previews
 from flowplane_client.cli import env_files
 from flowplane_client.cli.main import main
 from flowplane_client.cli.output import format_money, format_preview
@@ -186,7 +186,7 @@ def test_amounts_have_their_currencys_decimals():
 @pytest.mark.parametrize(("age", "suffix"), [(PREVIEW_SECONDS + 1, ""), (0, " as a test")])
 def test_an_assistant_cannot_apply_an_old_or_misnamed_preview(api, server, monkeypatch, age, suffix):
     server.answers.append((200, {"definition_key": "1", "name": "p", "version": 1}))
-    tools = ChangingTools(api)
+    tools = ChangingTools(api, Previews())
     kept, later = tools.preview_start(cluster=ID, process_id="p"), time.time() + age
     monkeypatch.setattr(time, "time", lambda: later)
     with pytest.raises(InvalidRequest):

@@ -23,6 +23,20 @@ from tests.views import MODEL
 
 pytestmark = [pytest.mark.product, pytest.mark.engine]
 
+TOOL_MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="https://shop.example">
+  <message id="asked" name="refund-asked"/>
+  <process id="refund" isExecutable="true">
+    <startEvent id="start">
+      <extensionElements><zeebe:properties>
+        <zeebe:property name="io.camunda.tool:name" value="refund_order"/>
+        <zeebe:property name="io.camunda.tool:inputs" value="order: the number of the order."/>
+      </zeebe:properties></extensionElements>
+      <messageEventDefinition messageRef="asked"/>
+    </startEvent>
+  </process>
+</definitions>"""
+
 
 class Terminal:
     """Runs commands, and checks their exit codes. Without a `program`, they run in this process, which is cheaper."""
@@ -194,6 +208,16 @@ async def ask_as_an_assistant(flowctl, key):
         files = {"order.bpmn": MODEL.format(process_id="order", revision=2)}
         assert (await apply("preview_deployment", files=files))["items"][0]["version"] == 2
         assert "instance_key" in await apply("preview_start", process_id="order", variables={"order": 2})
+        await apply("preview_deployment", files={"refund.bpmn": TOOL_MODEL})
+        (tool,) = [it for it in (await session.list_tools()).tools if it.name == "refund_order"]
+        assert "Inputs: order: the number of the order." in tool.description
+        assert tool.input_schema["properties"]["cluster"]["enum"] == ["orders"]
+        assert "No process on orders has this tool" in await ask("refund", True, cluster="orders")
+        await ask("refund_order", cluster="orders", variables={"order": "only previewed"})
+        (started,) = (await apply("refund_order", variables={"order": "A-17"}))["instance_keys"]
+        found = json.loads(await ask("search_instances", cluster="orders", process_id="refund"))
+        assert [it["key"] for it in found["items"]] == [started]
+        assert "A-17" in await ask("get_instance", cluster="orders", instance_key=started)
         stale = json.loads(await ask("preview_cluster_change", cluster="orders", action="back_up"))
         await apply("preview_cluster_change", action="suspend")
         assert "stale" in await ask("apply_change", True, change_id=stale["change_id"], summary=stale["summary"])

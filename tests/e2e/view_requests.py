@@ -150,6 +150,7 @@ QUESTIONS = (
     "instances?message={request_text}",
     "job-types",
     "job-limits",
+    "process-tools",
     "cluster-variables",
     "time-zone",
     "resources?name={process_id}",

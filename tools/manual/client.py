@@ -61,3 +61,4 @@ def describe_commands() -> Iterator[str]:
     for group in (ReadingTools, ChangingTools):
         yield summary(group)
         yield table(("tool", "meaning"), [(code(name), summary(getattr(group, name))) for name in list_tools(group)])
+    yield "That option also offers [processes as tools](../run/cli.md#processes-as-tools)."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+from collections.abc import Sequence
 from typing import Any
 
 from mcp import types
@@ -12,8 +13,9 @@ from mcp.server.stdio import stdio_server
 from pydantic import TypeAdapter, ValidationError
 
 from flowplane_client import __version__
+from flowplane_client.assistant.process_tools import OfferedTool, ProcessTools
 from flowplane_client.assistant.shortening import encode_result
-from flowplane_client.assistant.tools import ChangingTools, ReadingTools, list_tools
+from flowplane_client.assistant.tools import ChangingTools, Previews, ReadingTools, list_tools
 from flowplane_client.client import Client
 from flowplane_client.errors import FlowplaneError
 
@@ -34,12 +36,23 @@ def _answer(text: str, *, is_error: bool = False) -> types.CallToolResult:
     return types.CallToolResult(content=[types.TextContent(type="text", text=text)], is_error=is_error)
 
 
-def build_server(client: Client, *, allows_changes: bool, allows_variables: bool) -> Server[Any]:
-    """Return a server that has only the allowed tools."""
-    groups = [ReadingTools(client), *([ChangingTools(client)] if allows_changes else [])]
+def _describe_process(processes: ProcessTools, name: str, offered: OfferedTool) -> types.Tool:
+    schema = TypeAdapter(processes.bind(name)).json_schema()
+    schema["properties"]["cluster"]["enum"] = offered.clusters
+    annotations = types.ToolAnnotations(read_only_hint=True)
+    return types.Tool(name=name, description=offered.description, input_schema=schema, annotations=annotations)
+
+
+def build_server(
+    client: Client, *, allows_changes: bool, allows_variables: bool, clusters: Sequence[str] = ()
+) -> Server[Any]:
+    """Return a server that has only the allowed tools. `clusters` are those whose processes it offers."""
+    previews = Previews()
+    groups = [ReadingTools(client), *([ChangingTools(client, previews)] if allows_changes else [])]
     methods = {name: getattr(group, name) for group in groups for name in list_tools(type(group))}
     # An adapter of a function checks the arguments, and then calls it.
     adapters: dict[str, TypeAdapter[Any]] = {name: TypeAdapter(method) for name, method in methods.items()}
+    processes = ProcessTools(client, previews.keep, clusters, taken=list(methods))
 
     async def describe(_context: Any, _request: Any) -> types.ListToolsResult:
         tools = [
@@ -51,13 +64,24 @@ def build_server(client: Client, *, allows_changes: bool, allows_variables: bool
             )
             for name, method in methods.items()
         ]
+        if allows_changes:
+            offered = await asyncio.to_thread(processes.list_all)
+            tools += [_describe_process(processes, name, it) for name, it in offered.items()]
         return types.ListToolsResult(tools=tools)
 
     async def call(_context: Any, request: types.CallToolRequestParams) -> types.CallToolResult:
-        if request.name not in adapters:
-            return _answer(f"Unknown tool. Available: {', '.join(adapters)}.", is_error=True)
+        arguments = request.arguments or {}
+        if request.name in adapters:
+            adapter = adapters[request.name]
+        elif allows_changes and "cluster" in arguments:
+            # Only the cluster knows its processes.
+            adapter = TypeAdapter(processes.bind(request.name))
+        else:
+            return _answer(
+                f"Unknown tool, or a process without its `cluster`. Available: {', '.join(adapters)}.", is_error=True
+            )
         try:
-            result = await asyncio.to_thread(adapters[request.name].validate_python, request.arguments or {})
+            result = await asyncio.to_thread(adapter.validate_python, arguments)
         except ValidationError as error:
             causes = (f"{'.'.join(map(str, each['loc']))}: {each['msg']}." for each in error.errors())
             return _answer(" ".join(["Nothing was done.", *causes]), is_error=True)
@@ -70,9 +94,9 @@ def build_server(client: Client, *, allows_changes: bool, allows_variables: bool
     )
 
 
-def serve(client: Client, *, allows_changes: bool, allows_variables: bool) -> None:
+def serve(client: Client, *, allows_changes: bool, allows_variables: bool, clusters: Sequence[str]) -> None:
     """Serve until standard input ends."""
-    server = build_server(client, allows_changes=allows_changes, allows_variables=allows_variables)
+    server = build_server(client, allows_changes=allows_changes, allows_variables=allows_variables, clusters=clusters)
 
     async def run() -> None:
         async with stdio_server() as (reader, writer):

@@ -77,31 +77,46 @@ class ReadingTools:
         return usage
 
 
+class Previews:
+    """The changes that were previewed, and not yet made."""
+
+    def __init__(self) -> None:
+        self._kept: dict[str, tuple[float, str, changes.Change]] = {}
+
+    def keep(self, summary: str, change: changes.Change) -> Any:
+        """Store a change, and return the result of the tool that has previewed it."""
+        change_id = secrets.token_hex(8)
+        self._kept[change_id] = (time.time() + PREVIEW_SECONDS, summary, change)
+        for oldest in list(self._kept)[:-MAX_PREVIEWS]:
+            self._kept.pop(oldest, None)
+        return {"change_id": change_id, "summary": summary, "preview": change.preview}
+
+    def take(self, change_id: str, summary: str) -> changes.Change:
+        """Return a change, once. Raises `InvalidRequest`."""
+        expires_at, expected, change = self._kept.pop(change_id, (0, "", None))
+        if change is None or time.time() > expires_at or summary != expected:
+            raise InvalidRequest("No unused preview has this id and summary. This call changed nothing. Preview again.")
+        return change
+
+
 class ChangingTools:
     """The tools of `--allow-changes`. Only `apply_change` changes anything, and only what a preview has stored."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Client, previews: Previews) -> None:
         self._client = client
-        self._previews: dict[str, tuple[float, str, changes.Change]] = {}
-
-    def _keep(self, summary: str, change: changes.Change) -> Any:
-        change_id = secrets.token_hex(8)
-        self._previews[change_id] = (time.time() + PREVIEW_SECONDS, summary, change)
-        for oldest in list(self._previews)[:-MAX_PREVIEWS]:
-            self._previews.pop(oldest, None)
-        return {"change_id": change_id, "summary": summary, "preview": change.preview}
+        self._previews = previews
 
     def preview_cluster_change(self, *, cluster: str, action: Literal["suspend", "resume", "back_up"]) -> Any:
         """Preview suspending, resuming or backing up a cluster."""
         found = self._client.get_cluster(cluster_id=self._client.find_cluster_id(cluster))
         change = changes.preview_cluster_change(self._client, f"{action}_cluster", found)
-        return self._keep(f"{action} {found['name']} ({found['stage']})", change)
+        return self._previews.keep(f"{action} {found['name']} ({found['stage']})", change)
 
     def preview_deployment(self, *, cluster: str, files: dict[str, str]) -> Any:
         """Check BPMN, DMN or form files, and preview deploying them. `files` maps each file's name to its text."""
         contents = [(name, text.encode()) for name, text in files.items()]
         change = changes.preview_deployment(self._client, self._client.find_cluster_id(cluster), contents)
-        return self._keep(f"deploy {', '.join(files)} to {cluster}", change)
+        return self._previews.keep(f"deploy {', '.join(files)} to {cluster}", change)
 
     def preview_start(
         self, *, cluster: str, process_id: str, variables: dict[str, Any] | None = None, business_key: str | None = None
@@ -113,7 +128,7 @@ class ChangingTools:
         body |= {"business_key": business_key} if business_key else {}
         send = partial(self._client.send, "start_instance", cluster_id=cluster_id, body=body)
         preview = {"name": process["name"], "version": process["version"], "request": json.dumps(body)}
-        return self._keep(f"start {process_id} on {cluster}", changes.Change(preview, send))
+        return self._previews.keep(f"start {process_id} on {cluster}", changes.Change(preview, send))
 
     def preview_retry(
         self,
@@ -129,16 +144,14 @@ class ChangingTools:
         change = changes.preview_retry(self._client, self._client.find_cluster_id(cluster), **filters)
         if not 0 < (count := change.preview["instance_count"]) <= max_instances:
             raise Conflict(f"Matching instances: {count}. A retry needs at least 1, and at most `max_instances`.")
-        return self._keep(f"retry {count} of the instances on {cluster}", change)
+        return self._previews.keep(f"retry {count} of the instances on {cluster}", change)
 
     def apply_change(self, *, change_id: str, summary: str) -> Any:
         """Make a previewed change, once and within ten minutes. First show its preview to the user, who has to agree.
 
         Repeat the preview's `summary` exactly, so that the user sees what this call does.
         """
-        expires_at, expected, change = self._previews.pop(change_id, (0, "", None))
-        if change is None or time.time() > expires_at or summary != expected:
-            raise InvalidRequest("No unused preview has this id and summary. This call changed nothing. Preview again.")
+        change = self._previews.take(change_id, summary)
         try:
             return self._client.wait(change.send(), timeout=WAIT_SECONDS)
         except WaitEnded:

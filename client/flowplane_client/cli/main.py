@@ -95,19 +95,30 @@ def completion(shell: str) -> None:
 
 
 @main.command()
-@click.option("--allow-changes", is_flag=True, help="Add the tools that preview and apply changes.")
+@click.option(
+    "--allow-changes", is_flag=True, help="Add the tools that preview and apply changes, and processes as tools."
+)
 @click.option("--allow-variables", is_flag=True, help="Include variables, business keys and correlation keys.")
-def mcp(allow_changes: bool, allow_variables: bool) -> None:
+@click.option(
+    "--cluster",
+    "cluster_names",
+    multiple=True,
+    metavar="CLUSTER",
+    help="Offer the processes of this cluster, even if that wakes it. By default, those of all awake clusters.",
+)
+def mcp(allow_changes: bool, allow_variables: bool, cluster_names: tuple[str, ...]) -> None:
     """Serve tools to an AI assistant, by MCP on standard input and output.
 
     The tools have your rights, and by default only read.
     """
+    if cluster_names and not allow_changes:
+        raise InvalidRequest("--cluster chooses the processes that can be started, so it needs --allow-changes.")
     if not find_spec("mcp"):
         raise InvalidRequest("This needs the extra `mcp`. Install the client again, with [mcp] after its path.")
     # The SDK is optional, and slow to import.
     from flowplane_client.assistant.server import serve  # noqa: PLC0415
 
-    serve(common.get_client(), allows_changes=allow_changes, allows_variables=allow_variables)
+    serve(common.get_client(), allows_changes=allow_changes, allows_variables=allow_variables, clusters=cluster_names)
 
 
 def walk(command: click.Command = main, path: str = "flowctl") -> Iterator[tuple[str, click.Command]]:

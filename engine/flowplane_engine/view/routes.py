@@ -10,7 +10,7 @@ from flowplane_engine.view.actions import file_variables
 from flowplane_engine.view.actions.erasure import drafting as erasure_drafting
 from flowplane_engine.view.actions.erasure import routes as erasure
 from flowplane_engine.view.actions.manual import events as sent_events
-from flowplane_engine.view.actions.manual import releases, starts
+from flowplane_engine.view.actions.manual import process_tools, releases, starts
 from flowplane_engine.view.actions.manual import steps as waiting_steps
 from flowplane_engine.view.actions.manual.sample import orders as sample_orders
 from flowplane_engine.view.actions.manual.sample import routes as sample
@@ -110,6 +110,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     selection.route,
     dry_runs.route,
     starts.route,
+    process_tools.route,
     sent_events.route,
     waiting_steps.route,
     releases.route,

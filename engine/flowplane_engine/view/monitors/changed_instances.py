@@ -56,7 +56,7 @@ class Reading(msgspec.Struct):
 
 
 class ChangedInstances:
-    """Keeps nothing on disk. A new one begins with a search for whatever runs, or has ended since the monitor's place."""
+    """Keeps nothing on disk. A new one first searches for whatever runs, or has ended since the monitor's place."""
 
     def __init__(
         self, database: sqlite3.Connection, follower: Follower, processes: Sequence[str], variable_key: str

@@ -7,27 +7,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.view.monitors.tables import IS_IN_MONITOR
+
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Mapping
 
     from flowplane_engine.view.monitors.instances import Instance
 
-_IS_USED: Final = """(EXISTS (SELECT 1 FROM monitor_steps WHERE instance = {0}) OR EXISTS (
-    SELECT 1 FROM monitor_positions p CROSS JOIN monitor_keyless k ON k.monitor = p.monitor AND k.instance = {0}))"""
-_FORGET: Final = f"""
-WHEN EXISTS (SELECT 1 FROM other_instances WHERE key = old.instance) AND NOT {_IS_USED.format("old.instance")}
-BEGIN DELETE FROM other_instances WHERE key = old.instance; END"""
-OTHER_INSTANCE_TABLES: Final = f"""
-CREATE TABLE IF NOT EXISTS other_instances (key INTEGER PRIMARY KEY, state TEXT, started_at INT, is_partial INT,
-    root INT, root_started_at INT);
-CREATE INDEX IF NOT EXISTS partial_other_instances ON other_instances (started_at) WHERE is_partial;
-CREATE TEMP TRIGGER IF NOT EXISTS forget_instance_of_step AFTER DELETE ON monitor_steps {_FORGET};
-CREATE TEMP TRIGGER IF NOT EXISTS forget_keyless_instance AFTER DELETE ON monitor_keyless {_FORGET};
-"""
 # The columns of a `Lineage`, after its key.
 LINEAGES: Final = "CASE WHEN is_partial THEN 0 ELSE started_at END, root, root_started_at FROM other_instances"
-_STORE: Final = f"REPLACE INTO other_instances SELECT ?1, ?2, ?3, ?4, ?5, ?6 WHERE {_IS_USED.format('?1')}"
+_STORE: Final = f"REPLACE INTO other_instances SELECT ?1, ?2, ?3, ?4, ?5, ?6 WHERE {IS_IN_MONITOR.format('?1')}"
 
 
 class Lineage(NamedTuple):

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Annotated, NotRequired, Literal, NotRequired, TypeAlias, TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 from flowplane_engine.protocol.types import Attributed, Input, Key, Page, PageQuery, Tagged, about
 from flowplane_engine.view.monitors.definition import Definition

@@ -10,7 +10,6 @@ import math
 from itertools import product
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view.monitors.other_instances import OTHER_INSTANCE_TABLES
 from flowplane_engine.view.monitors.running import RUNNING_TABLES
 
 if TYPE_CHECKING:
@@ -72,6 +71,19 @@ CREATE TEMP TABLE IF NOT EXISTS touched_edges (sign INT, source INT, target INT,
 CREATE TABLE IF NOT EXISTS notes.stuck_cases (monitor INT, number INT, activity INT, since INT, is_in_engine INT,
     PRIMARY KEY (monitor, number)) WITHOUT ROWID;
 """
+# A row of `other_instances` stays for as long as some monitor has a step of that instance, or counts it as keyless.
+IS_IN_MONITOR: Final = """(EXISTS (SELECT 1 FROM monitor_steps WHERE instance = {0}) OR EXISTS (
+    SELECT 1 FROM monitor_positions p CROSS JOIN monitor_keyless k ON k.monitor = p.monitor AND k.instance = {0}))"""
+_FORGET: Final = f"""
+WHEN EXISTS (SELECT 1 FROM other_instances WHERE key = old.instance) AND NOT {IS_IN_MONITOR.format("old.instance")}
+BEGIN DELETE FROM other_instances WHERE key = old.instance; END"""
+_OTHER_INSTANCE_TABLES: Final = f"""
+CREATE TABLE IF NOT EXISTS other_instances (key INTEGER PRIMARY KEY, state TEXT, started_at INT, is_partial INT,
+    root INT, root_started_at INT);
+CREATE INDEX IF NOT EXISTS partial_other_instances ON other_instances (started_at) WHERE is_partial;
+CREATE TEMP TRIGGER IF NOT EXISTS forget_instance_of_step AFTER DELETE ON monitor_steps {_FORGET};
+CREATE TEMP TRIGGER IF NOT EXISTS forget_keyless_instance AFTER DELETE ON monitor_keyless {_FORGET};
+"""
 # A row whose count falls to 0 is deleted.
 _KEYS_OF_COUNTS: Final = {
     "monitor_edges": ("monitor", "source", "target", "bucket"),
@@ -85,7 +97,7 @@ _KEYS_OF_COUNTS: Final = {
 
 def create_tables(database: sqlite3.Connection) -> None:
     """Create what is missing, and the functions that the queries use."""
-    database.executescript(_TABLES + RUNNING_TABLES + OTHER_INSTANCE_TABLES)
+    database.executescript(_TABLES + RUNNING_TABLES + _OTHER_INSTANCE_TABLES)
     for (table, key), change in product(_KEYS_OF_COUNTS.items(), ("INSERT", "UPDATE")):
         is_same = " AND ".join(f"{column} = new.{column}" for column in key)
         database.execute(

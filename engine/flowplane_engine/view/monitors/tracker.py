@@ -28,7 +28,8 @@ _MAX_PENDING_WHEN_JUDGED: Final = 10_000
 # A monitor whose place in a cell is older than this has been away from it.
 _ABSENCE_MS: Final = 2 * PLACE_MS
 _ADD_GAP: Final = """
-INSERT INTO monitor_gaps VALUES (?, ?, ?) ON CONFLICT (monitor, since) DO UPDATE SET until = max(until, excluded.until)"""
+INSERT INTO monitor_gaps VALUES (?, ?, ?)
+ON CONFLICT (monitor, since) DO UPDATE SET until = max(until, excluded.until)"""
 _GAPS: Final = "SELECT since, until FROM monitor_gaps WHERE monitor = ?"
 
 

@@ -88,6 +88,15 @@ class ViewsOfCells:
             asyncio.run(self.views[cell].alerts.look(self.engines.now / 1000, is_active=True))
 
 
+def apply_erasures(views):
+    views.follow()
+    for view in views.views.values():
+        view.erasures.is_active = True
+        if not view.cells.is_first:
+            asyncio.run(view.sharing.copy())
+        asyncio.run(view.erasures.apply())
+
+
 class CellScenario(Partitions):
     """`one` and `several` show the same history, with the same keys and times."""
 

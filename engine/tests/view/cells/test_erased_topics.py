@@ -9,7 +9,7 @@ from flowplane_engine.view.actions.erasure import cleanings, deletions
 from flowplane_engine.view.history.retention import delete_instances
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import call, catch, end, message, process, start
-from tests.view.cells.scenario import CellScenario
+from tests.view.cells.scenario import CellScenario, apply_erasures
 
 ERASED, KEPT = key_at(3, 4), key_at(3, 4, skip=1)
 
@@ -31,15 +31,6 @@ def wait_and_cancel(shop, order, process_id="waiting"):
     shop.do(2, "cancel_instance", key)
     shop.settle()
     return key
-
-
-def apply_erasures(views):
-    views.follow()
-    for view in views.views.values():
-        view.erasures.is_active = True
-        if not view.cells.is_first:
-            asyncio.run(view.sharing.copy())
-        asyncio.run(view.erasures.apply())
 
 
 def list_message_states(shop, views, cell):

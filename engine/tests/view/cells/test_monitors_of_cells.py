@@ -22,8 +22,7 @@ from flowplane_engine.view.monitors import cell_readers, comparison_routes
 from flowplane_engine.view.monitors.changed_instances import ROWS_AT_ONCE
 from flowplane_engine.view.stalls import finder
 from tests.languages.bpmn.build import call, end, process, service_task, start
-from tests.view.cells.scenario import CellScenario
-from tests.view.cells.test_erased_topics import apply_erasures
+from tests.view.cells.scenario import CellScenario, apply_erasures
 from tests.view.events.sending import deliver, event
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400
