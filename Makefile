@@ -21,7 +21,7 @@ MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine:client $(BIN)/python -m 
 PLUGINS ?= $(HOME)/.terraform.d/plugins
 PROVIDER_VERSION := 0.4.0
 COVERAGE := $(BIN)/python -m coverage
-UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
+UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version $(file < .python-version) --no-header \
 	--no-emit-index-url --no-emit-find-links
 
 # Container images often set this, and then every run of pytest compiles all tests again.

@@ -31,9 +31,7 @@ if TYPE_CHECKING:
 # In an installed wheel this is the folder `flowplane`, which has the same layout and may be read-only.
 CHECKOUT = Path(__file__).resolve().parent.parent
 VENV = CHECKOUT / ".venv"
-OLDEST_PYTHON = (3, 11)
-# It leaves root's groups to a child of another user (CVE-2023-6507).
-UNSAFE_PYTHON = (3, 12, 0)
+OLDEST_PYTHON = (3, 14)
 
 
 @dataclass(frozen=True)
@@ -170,7 +168,7 @@ def find_python() -> Path:
     for candidate in (sys.executable, *sorted(named, key=os.path.basename, reverse=True), "/usr/bin/python3"):
         if is_supported(Path(candidate)):
             return Path(candidate)
-    raise SetupError("Flowplane needs Python 3.11 or later, except 3.12.0: install python3 and python3-venv.")
+    raise SetupError("Flowplane needs Python 3.14 or later. Install it, and put it on the PATH or name it in PYTHON.")
 
 
 def is_supported(python: Path) -> bool:
@@ -181,7 +179,7 @@ def is_supported(python: Path) -> bool:
     except (OSError, subprocess.SubprocessError):
         return False
     version = tuple(map(int, result.stdout.split()))
-    return version >= OLDEST_PYTHON and version != UNSAFE_PYTHON
+    return version >= OLDEST_PYTHON
 
 
 def provide_tools(tools: Sequence[Tool], python: Path) -> None:

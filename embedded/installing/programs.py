@@ -63,8 +63,8 @@ REDIS = Requirement(("valkey-server", "redis-server"), "valkey", (6, 2), is_serv
 RCLONE = Requirement(("rclone",), "rclone", (1, 73), is_server=True)
 TOOLS = {
     "rclone": RCLONE,
-    "node": Requirement(("node",), "nodejs", (18,), companions=("npm",)),
-    # Go itself downloads the patch release that a go.mod asks for.
+    "node": Requirement(("node",), "nodejs", (26,), companions=("npm",)),
+    # Go itself downloads the later release that a go.mod asks for.
     "go": Requirement(("go",), "go", (1, 26), version_argument="version"),
     "actionlint": Requirement(("actionlint",), "actionlint", (1, 7)),
 }
