@@ -36,7 +36,7 @@ def age_seconds(file: Path) -> float | None:
     """Return the age of the heartbeat, or None if there is none."""
     try:
         return time.monotonic() - float(file.read_text(encoding="ascii"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -11,7 +11,7 @@ import shutil
 from collections.abc import Callable, Mapping
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
-from typing import TypeVar, overload
+from typing import overload
 from urllib.parse import urlsplit
 
 from cryptography.fernet import Fernet
@@ -23,8 +23,6 @@ from common.client_variables import CLIENT_VARIABLES
 PREFIX = "FLOWPLANE_"
 # Stored sessions and credentials depend on every character of these.
 _KEEP_BYTE_ORDER_MARK = (f"{PREFIX}SECRET_KEY_FILE", f"{PREFIX}CREDENTIAL_PEPPER_FILE")
-
-_Value = TypeVar("_Value")
 
 
 class Environment:
@@ -38,7 +36,7 @@ class Environment:
     @overload
     def text(self, name: str) -> str: ...
     @overload
-    def text(self, name: str, default: _Value) -> str | _Value: ...
+    def text[Value](self, name: str, default: Value) -> str | Value: ...
     def text(self, name: str, default: object = ...) -> object:
         """Return the variable's text. Without a default, it must be set and not empty."""
         variable, file_variable = PREFIX + name, f"{PREFIX}{name}_FILE"
@@ -183,14 +181,14 @@ class Environment:
                 f"{', '.join(unknown)}: no such setting. Correct the name or remove it from the environment."
             )
 
-    def _parse(
+    def _parse[Value](
         self,
         name: str,
         default: str | None,
-        parse: Callable[[str], _Value],
+        parse: Callable[[str], Value],
         expected: str,
-        is_valid: Callable[[_Value], bool],
-    ) -> _Value:
+        is_valid: Callable[[Value], bool],
+    ) -> Value:
         text = self.text(name) if default is None else self.text(name, default)
         try:
             value = parse(text)

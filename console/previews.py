@@ -12,15 +12,13 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 
 from common.errors import Conflict, ControlPlaneError, NotFound
 from provisioning import services
-
-_T = TypeVar("_T")
 
 FIELD = "preview_id"
 # Stands for the id of a preview from an engine release that gives it none.
@@ -112,13 +110,13 @@ def _preview(change: partial[Any]) -> services.Preview:
     return services.preview(change.func, **change.keywords)
 
 
-def as_shown(request: HttpRequest, change: partial[_T], previewed: dict[str, Any] | None = None) -> Callable[[], _T]:
+def as_shown[T](request: HttpRequest, change: partial[T], previewed: dict[str, Any] | None = None) -> Callable[[], T]:
     """Return a cluster's change that raises `PreviewNotShown` unless the request's page has shown its preview.
 
     A caller that already has the result of `show_change` passes it as `previewed`, which saves a dry run.
     """
 
-    def apply() -> _T:
+    def apply() -> T:
         present = previewed or show_change(change)
         if "error" in present:
             raise present["error"]

@@ -48,7 +48,7 @@ def parse_time(text: str, now: datetime, zone: tzinfo = UTC) -> datetime:
         moment = _relative(words, now) or _absolute(words, now, zone)
     except UnreadableTime:
         raise
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         moment = None
     if moment is None or moment.year not in _YEARS:
         raise UnreadableTime(f"Enter a date and a time of day, such as {now:%Y-%m-%d %H:%M}.")

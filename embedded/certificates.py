@@ -120,7 +120,7 @@ def _is_server_certificate_good(home: Home, authority: x509.Certificate, now: da
         certificate = x509.load_pem_x509_certificate(server_certificate_file(home).read_bytes())
         key = serialization.load_pem_private_key(server_key_file(home).read_bytes(), password=None)
         certificate.verify_directly_issued_by(authority)
-    except (OSError, ValueError, TypeError, InvalidSignature):
+    except OSError, ValueError, TypeError, InvalidSignature:
         return False
     is_fresh = certificate.not_valid_after_utc - now > SERVER_LIFETIME / 3
     return is_fresh and isinstance(key, rsa.RSAPrivateKey) and key.public_key() == certificate.public_key()

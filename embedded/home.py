@@ -56,7 +56,7 @@ class Home:
         """The major version of PostgreSQL that created the data, or None if that is unknown."""
         try:
             return int((self.database_folder / "PG_VERSION").read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     @property

@@ -8,7 +8,7 @@ import socket
 import ssl
 import time
 from html import unescape
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import requests
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-_Result = TypeVar("_Result")
 
 # The first pages compete with the other processes, which are still starting.
 TIMEOUT_SECONDS = 120.0
@@ -122,9 +121,9 @@ def is_served(address: str, ca_file: Path) -> bool:
         return False
 
 
-def wait_for(
-    probe: Callable[[], _Result | None], *, seconds: float, what: str, min_pause: float = MIN_PAUSE_SECONDS
-) -> _Result:
+def wait_for[Result](
+    probe: Callable[[], Result | None], *, seconds: float, what: str, min_pause: float = MIN_PAUSE_SECONDS
+) -> Result:
     """Call `probe` until it returns a value other than None, and return that value.
 
     Raises:

@@ -167,7 +167,8 @@ def find_python() -> Path:
     named = (path for folder in os.get_exec_path() for path in glob(f"{folder}/python3.[1-9][0-9]"))  # noqa: PTH207
     for candidate in (sys.executable, *sorted(named, key=os.path.basename, reverse=True), "/usr/bin/python3"):
         if is_supported(Path(candidate)):
-            return Path(candidate)
+            # A version manager may link to it from a home folder, which the services' user cannot enter.
+            return Path(candidate).resolve()
     raise SetupError("Flowplane needs Python 3.14 or later. Install it, and put it on the PATH or name it in PYTHON.")
 
 

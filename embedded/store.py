@@ -71,7 +71,7 @@ def _responds(port: int) -> bool:
     try:
         connection.request("GET", "/")
         return connection.getresponse().status in (http.client.BAD_REQUEST, http.client.FORBIDDEN)
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

@@ -210,7 +210,7 @@ class Supervisor:
         """Return whether a supervisor runs in this state directory, including one from an earlier demo."""
         try:
             self._call("getState")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         return True
 

@@ -37,6 +37,6 @@ def check_for_stale_database(**_: object) -> None:
     """Compare the region records before the first reconciliation: a stale database must not cause any action."""
     try:
         periodic.sync_region_records()
-    except (DatabaseError, InterfaceError):
+    except DatabaseError, InterfaceError:
         # Reconciliations also fail until the database is back, and the clock process keeps repeating this check.
         logger.warning("database not available yet")

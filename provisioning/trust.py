@@ -48,7 +48,7 @@ def read_expiry(authority_file: Path) -> datetime | None:
     """Return when the certificate authority expires, or None if its certificate cannot be read."""
     try:
         return x509.load_pem_x509_certificate(authority_file.read_bytes()).not_valid_after_utc
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Generic, TypeVar
+from typing import Any
 from uuid import UUID
 
 from django.db.models import Model, Q, QuerySet
@@ -20,9 +20,6 @@ DEFAULT_LIMIT = 50
 MAX_LIMIT = 100
 LIST_CURSOR = "^([0-9]{1,9}_[0-9]{1,10})?$"
 _INVALID_CURSOR = "This cursor is not valid. Start again without it."
-
-_Row = TypeVar("_Row", bound=Model)
-_Item = TypeVar("_Item")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,13 +32,13 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
-class Slice(Generic[_Item]):
+class Slice[Item]:
     """One page of results and the cursor of the next page, which is "" at the end."""
 
-    items: Sequence[_Item]
+    items: Sequence[Item]
     next_cursor: str = ""
 
-    def __iter__(self) -> Iterator[_Item]:
+    def __iter__(self) -> Iterator[Item]:
         return iter(self.items)
 
     def __len__(self) -> int:
@@ -65,7 +62,9 @@ def parse_page(limit: str, cursor: str) -> Page:
     return Page(size, cursor)
 
 
-def slice_newest_first(rows: QuerySet[_Row, _Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
+def slice_newest_first[Row: Model](
+    rows: QuerySet[Row, Row], page: Page, *, time_field: str = "created_at"
+) -> Slice[Row]:
     """Return one page of `rows`, newest first. One query, served by an index on (…, -time, -id)."""
     ordered = rows.filter(**page.filters).order_by(f"-{time_field}", "-pk")
     if after := position_of(page):
@@ -82,13 +81,13 @@ def position_of(page: Page) -> tuple[datetime, UUID] | None:
     return _decode(page.cursor) if page.cursor else None
 
 
-def slice_of(rows: Sequence[_Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
+def slice_of[Row: Model](rows: Sequence[Row], page: Page, *, time_field: str = "created_at") -> Slice[Row]:
     """Build a page from its rows plus one extra row, whose presence means that there is a next page."""
     items = rows[: page.limit]
     return Slice(items, _encode(items[-1], time_field) if len(rows) > page.limit else "")
 
 
-def slice_list(items: Sequence[_Item], page: Page, identify: Callable[[_Item], object] = repr) -> Slice[_Item]:
+def slice_list[Item](items: Sequence[Item], page: Page, identify: Callable[[Item], object] = repr) -> Slice[Item]:
     """Return one page of a short list in memory. Raises `InvalidRequest`.
 
     The cursor has the next item's position and checksum, so deleting or adding earlier items skips and repeats none.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponseBase, HttpResponseRedirect
@@ -14,16 +13,14 @@ from tenants.actor import Actor
 # Each page has another value, so a person can repeat an action on purpose.
 SUBMISSION_FIELD = "_submission"
 
-_Response = TypeVar("_Response", bound=HttpResponseBase)
 
-
-def respond_once(
+def respond_once[Response: HttpResponseBase](
     request: HttpRequest,
     actor: Actor,
-    respond: Callable[[], _Response],
+    respond: Callable[[], Response],
     *,
     notice: str = "This form was sent twice. Only the first time counts.",
-) -> _Response | HttpResponseRedirect:
+) -> Response | HttpResponseRedirect:
     """Respond, unless this form has already succeeded. A success has a `Location`, to which a repeat leads."""
     if SUBMISSION_FIELD not in request.POST:
         return respond()

@@ -44,7 +44,7 @@ def rate_late_usage(
         amount,
         meter,
         quantity=sum(quantities),
-        shares=tuple(map(ResourceShare, resources, quantities, allocate(amount, quantities))),
+        shares=tuple(map(ResourceShare, resources, quantities, allocate(amount, quantities), strict=True)),
         reason=f"{name} of {Period.at(terms.since).month:%B %Y}, counted late",
     )
 

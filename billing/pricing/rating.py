@@ -164,6 +164,6 @@ def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID
             amount = round_amount(Fraction(quantity * tier.price, unit * tier.per))
             quantities = allocate(quantity, remaining)
             remaining = [left - taken for left, taken in zip(remaining, quantities, strict=True)]
-            shares = map(ResourceShare, resources, quantities, allocate(amount, quantities))
+            shares = map(ResourceShare, resources, quantities, allocate(amount, quantities), strict=True)
             used = tuple(share for share in shares if share.quantity)
             yield Charge(ChargeKind.USAGE, terms, amount, meter, size, quantity, tier, used)

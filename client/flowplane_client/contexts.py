@@ -58,7 +58,7 @@ def read_config() -> Config:
     try:
         stored = json.loads(text)
         return Config(stored["current"], {name: Context(**each) for name, each in stored["contexts"].items()})
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         raise InvalidRequest(f"{path} is not a valid file of contexts. Move it away, and log in again.") from None
 
 

@@ -33,7 +33,7 @@ def read_private_keys(path: Path) -> list[x25519.Identity]:
         identities = [x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
     except OSError as error:
         raise InstallationBackupError(f"The private key file {path} cannot be read: {error.strerror}.") from None
-    except (UnicodeDecodeError, pyrage.IdentityError):
+    except UnicodeDecodeError, pyrage.IdentityError:
         identities = []
     if not identities:
         raise InstallationBackupError(

@@ -49,5 +49,5 @@ def _fetch_token(client: OAuthClient, secret: str) -> tuple[str, int]:
         return granted["access_token"], int(granted.get("expires_in", 0))
     except urllib3.exceptions.HTTPError:
         raise TokenEndpointUnreachable from None
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         raise TokenRefused from None

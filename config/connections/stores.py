@@ -28,7 +28,7 @@ def read_region_stores(text: str, shared: dict[str, Any] | None) -> tuple[Stores
     """Return the regions' stores, second sites and previous stores, by slug. Errors never quote a value."""
     try:
         document = yaml.safe_load(text) or {}
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         _refuse("the text", "is not valid YAML")
     stores, sites, previous = {}, {}, {}
     for slug, entry in _read_mapping(document, "the text").items():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial, wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from uuid import uuid4
 
 from django.contrib.admin import AdminSite
@@ -23,8 +23,6 @@ from config.web.operator_tabs import build_tabs
 from tenants.auth import second_factor
 from tenants.auth.operators import operator_of, require_writer
 from tenants.scoping import as_system
-
-View = TypeVar("View", bound=Callable[..., HttpResponseBase])
 
 _PERMISSION_KEY = "flowplane.may_operate"
 
@@ -111,7 +109,7 @@ class OperatorSite(AdminSite):
             request.META[_PERMISSION_KEY] = _is_operator(request) and not second_factor.is_missing(request)
         return bool(request.META[_PERMISSION_KEY])
 
-    def admin_view(self, view: View, cacheable: bool = False) -> View:
+    def admin_view[View: Callable[..., HttpResponseBase]](self, view: View, cacheable: bool = False) -> View:
         """Wrap a view of the site: permission first, then the system role, then the view and its page.
 
         The page is rendered here because a lazy query of its template would otherwise run after the transaction,

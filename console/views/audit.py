@@ -56,7 +56,7 @@ class AuditFilterForm(forms.Form):
         except UnreadableTime:
             try:
                 return parse_time(f"{text} 00:00", timezone.now(), self._zone).astimezone(self._zone) + timedelta(days)
-            except (UnreadableTime, OverflowError):
+            except UnreadableTime, OverflowError:
                 raise forms.ValidationError("Enter a time such as 2027-03-31, 31 Mar 14:00 or 2 hours ago.") from None
 
     @property

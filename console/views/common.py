@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 from urllib.parse import urlencode
 
 from django.contrib import messages
@@ -30,18 +30,15 @@ from tenants.actor import Actor
 from tenants.auth import actor_of, raise_unmet_requirement, take_slot
 from tenants.errors import RequirementUnmet
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
-
-ActorView = Callable[Concatenate[HttpRequest, Actor, _P], HttpResponse]
-PlainView = Callable[Concatenate[HttpRequest, _P], HttpResponse]
+type ActorView[**P] = Callable[Concatenate[HttpRequest, Actor, P], HttpResponse]
+type PlainView[**P] = Callable[Concatenate[HttpRequest, P], HttpResponse]
 
 # The status of a form that is shown again with errors.
 UNPROCESSABLE = 422
 
 
-def _call_as(
-    view: ActorView[_P], request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs
+def _call_as[**P](
+    view: ActorView[P], request: HttpRequest, actor: Actor, /, *args: P.args, **kwargs: P.kwargs
 ) -> HttpResponse:
     """Call a view, and let its page's frame use the same actor. An error page is rendered outside the view's scope."""
     request.META[VIEW_ACTOR_KEY] = actor
@@ -59,11 +56,11 @@ def _read_refresh(request: HttpRequest) -> Refresh | None:
     return Refresh.ATTENDED if cause == "attended-refresh" else Refresh.UNATTENDED
 
 
-def user_page(view: ActorView[_P]) -> PlainView[_P]:
+def user_page[**P](view: ActorView[P]) -> PlainView[P]:
     """Decorate a view that requires a signed-in user, with or without an organization."""
 
     @wraps(view)
-    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, /, *args: P.args, **kwargs: P.kwargs) -> HttpResponse:
         try:
             actor = actor_of(request)
             take_slot(actor)
@@ -78,12 +75,12 @@ def user_page(view: ActorView[_P]) -> PlainView[_P]:
     return login_required(wrapper)
 
 
-def organization_page(view: ActorView[_P]) -> PlainView[_P]:
+def organization_page[**P](view: ActorView[P]) -> PlainView[P]:
     """Decorate a view that needs an organization. Users without one are redirected to create one."""
 
     @user_page
     @wraps(view)
-    def wrapper(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, actor: Actor, /, *args: P.args, **kwargs: P.kwargs) -> HttpResponse:
         actor = follow_named(request, actor)
         if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
             # Button views show errors instead of raising them, so resolve the organization up front.
@@ -95,7 +92,7 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
             return redirect("console:organization_new")
         try:
             return _call_as(view, request, actor, *args, **kwargs)
-        except (NotFound, NotPermitted):
+        except NotFound, NotPermitted:
             if (switched := follow_link(request, actor, kwargs)) is None:
                 raise
         return _call_as(view, request, switched, *args, **kwargs)
@@ -104,11 +101,11 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
     return wrapper
 
 
-def no_store(view: PlainView[_P]) -> PlainView[_P]:
+def no_store[**P](view: PlainView[P]) -> PlainView[P]:
     """Decorate a view that shows secrets, so that browsers and proxies do not store the response."""
 
     @wraps(view)
-    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, /, *args: P.args, **kwargs: P.kwargs) -> HttpResponse:
         response = view(request, *args, **kwargs)
         response.headers["Cache-Control"] = "no-store"
         return response
@@ -116,7 +113,7 @@ def no_store(view: PlainView[_P]) -> PlainView[_P]:
     return wrapper
 
 
-def call_service(form: BaseForm, service: Callable[[], _T]) -> _T | None:
+def call_service[T](form: BaseForm, service: Callable[[], T]) -> T | None:
     """Call a service. If it rejects the request, add the error to the matching form field and return None."""
     try:
         return service()

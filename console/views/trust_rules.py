@@ -53,7 +53,7 @@ class TrustRuleForm(forms.Form):
         """Return the parsed key set, or None."""
         try:
             return json.loads(self.cleaned_data["jwks"].removeprefix("\N{BYTE ORDER MARK}") or "null")
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise forms.ValidationError("Paste the whole key set, as JSON.") from None
 
 

@@ -46,4 +46,4 @@ def plot_hours(values: Sequence[int], unknown: Sequence[int]) -> ColumnChart:
     """Return the chart of the last hours, for a table's row."""
     titles = (f"{back} h ago" if back else "This hour" for back in reversed(range(len(values))))
     parts = (None if index in unknown else {"started": value} for index, value in enumerate(values))
-    return draw_chart(list(map(ChartColumn, titles, parts)))
+    return draw_chart(list(map(ChartColumn, titles, parts, strict=False)))

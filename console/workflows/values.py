@@ -20,7 +20,7 @@ def parse_value(text: str) -> Any:
     """Return the value of a JSON text. Raises `ValueError`."""
     try:
         return json.loads(text, parse_float=_parse_float, parse_constant=_refuse_constant)
-    except (RecursionError, ArithmeticError):
+    except RecursionError, ArithmeticError:
         raise ValueError from None
 
 

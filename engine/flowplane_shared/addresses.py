@@ -125,7 +125,7 @@ def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypt
     """
     try:
         found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
-    except (OSError, ValueError, OverflowError):
+    except OSError, ValueError, OverflowError:
         return []
     addresses = alternate_families(str(entry[4][0]) for entry in found)
     if all(is_allowed(address, networks, is_encrypted=is_encrypted) for address in addresses):

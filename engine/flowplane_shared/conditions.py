@@ -163,5 +163,5 @@ def _is_series(operator: str, value: str) -> bool:
 def _is_list_or_object(value: str) -> bool:
     try:
         return isinstance(json.loads(value), list | dict)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False

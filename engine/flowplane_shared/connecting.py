@@ -10,11 +10,10 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from typing import Any, TypeVar
+from typing import Any
 
 from flowplane_shared.addresses import HEAD_START_SECONDS, Target, alternate_families
 
-_Connection = TypeVar("_Connection")
 _DEFAULT_SECONDS = 60
 
 
@@ -55,12 +54,12 @@ class _RacingConnector:
         return connect_first(addresses, connect, socket.socket.close, seconds)
 
 
-def connect_first(
+def connect_first[Connection](
     addresses: Sequence[str],
-    connect: Callable[[str], _Connection],
-    close: Callable[[_Connection], None],
+    connect: Callable[[str], Connection],
+    close: Callable[[Connection], None],
     seconds: float,
-) -> _Connection:
+) -> Connection:
     """Return the first connection that is made, and close any other. `connect` must have a timeout of its own.
 
     Raises the last address's error if all fail, and `TimeoutError` after the `seconds`.
@@ -71,9 +70,9 @@ def connect_first(
     # Even the last address gets half of the time.
     head_start_seconds = min(HEAD_START_SECONDS, seconds / 2 / len(addresses))
     waiting = list(addresses)
-    attempts: list[Future[_Connection]] = []
+    attempts: list[Future[Connection]] = []
 
-    def discard(attempt: Future[_Connection]) -> None:
+    def discard(attempt: Future[Connection]) -> None:
         if not attempt.exception():
             close(attempt.result())
 
@@ -96,8 +95,8 @@ def connect_first(
             attempt.add_done_callback(discard)
 
 
-def _begin(connect: Callable[[str], _Connection], address: str) -> Future[_Connection]:
-    attempt: Future[_Connection] = Future()
+def _begin[Connection](connect: Callable[[str], Connection], address: str) -> Future[Connection]:
+    attempt: Future[Connection] = Future()
 
     def run() -> None:
         try:

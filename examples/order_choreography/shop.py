@@ -97,7 +97,7 @@ class Shop:
             if reaction is None or not isinstance(data, dict):
                 return
             order = Order.from_variables(data["order"])
-        except (BaseCloudEventException, AttributeError, KeyError, TypeError, ValueError):
+        except BaseCloudEventException, AttributeError, KeyError, TypeError, ValueError:
             logger.warning("%s skips the message at offset %d: it is not an order's event.", service, record.offset)
         else:
             await self._act(service, reaction, order)

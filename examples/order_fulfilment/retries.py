@@ -13,14 +13,11 @@ import random
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
-from typing import TypeVar
 
 import grpc
 from pyzeebe import Job, JobController, ZeebeWorker
 from pyzeebe.errors import JobAlreadyDeactivatedError, JobNotFoundError, ZeebeError
 from pyzeebe.types import Variables
-
-T = TypeVar("T")
 
 FIRST_DELAY_SECONDS = 0.1
 MAX_DELAY_SECONDS = 5.0
@@ -67,7 +64,7 @@ def is_retryable(error: ZeebeError) -> bool:
     )
 
 
-async def call_with_retries(
+async def call_with_retries[T](
     call: Callable[[], Awaitable[T]],
     *,
     give_up_at: float,
@@ -108,7 +105,7 @@ class RetryingController(JobController):
         deadline_at = self._job.deadline / 1000  # the engine sends Unix time in milliseconds
         try:
             await call_with_retries(send, give_up_at=deadline_at)
-        except (JobNotFoundError, JobAlreadyDeactivatedError):
+        except JobNotFoundError, JobAlreadyDeactivatedError:
             # Either an earlier attempt succeeded and its response was lost, or the job went to another worker.
             logger.info("Job %s was already closed.", self._job.key)
         except ZeebeError as error:

@@ -7,7 +7,6 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from pyzeebe import ZeebeClient, ZeebeWorker
 from pyzeebe.errors import ProcessInvalidError
@@ -18,8 +17,6 @@ from examples.order_fulfilment.ledger import Ledger, LedgerEntry
 from examples.order_fulfilment.orders import COMMAND_TIMEOUT_SECONDS, run_warehouse
 from examples.order_fulfilment.retries import call_with_retries
 from examples.order_fulfilment.workers import JOB_TIMEOUT_MS, build_worker
-
-T = TypeVar("T")
 
 HERE = Path(__file__).parent
 PROCESS_FILES = (HERE / "order_fulfilment.bpmn", HERE / "customer_notification.bpmn")
@@ -67,7 +64,7 @@ async def deploy(client: ZeebeClient) -> dict[str, int]:
     return {item.bpmn_process_id: item.version for item in response.deployments if hasattr(item, "bpmn_process_id")}
 
 
-async def run_with_workers(shop: Shop, command: Awaitable[T]) -> T:
+async def run_with_workers[T](shop: Shop, command: Awaitable[T]) -> T:
     """Run the workers and the warehouse until `command` finishes, and return its result.
 
     Active jobs are always finished and reported, even on cancellation. Raises the command's exception, or an exception

@@ -116,5 +116,5 @@ def _read_load(host: str, port: int) -> EdgeLoad | None:
         refusals = _REFUSAL.findall(figures.get("refusals", ""))
         recent = (UUID(name) for name, at in refusals if figures["now"] - int(at) <= _RECENT_REFUSAL_SECONDS)
         return EdgeLoad(used_share, int(figures["refused"]), figures.get("lacks_waker") is True, frozenset(recent))
-    except (urllib3.exceptions.HTTPError, ValueError, LookupError, TypeError, ZeroDivisionError):
+    except urllib3.exceptions.HTTPError, ValueError, LookupError, TypeError, ZeroDivisionError:
         return None

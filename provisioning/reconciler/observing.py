@@ -40,7 +40,7 @@ def observe(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedClu
     try:
         with _breaker.call(inputs.row.region_id):
             return _observe(inputs, backend)
-    except (Temporary, Permanent):
+    except Temporary, Permanent:
         policy.enforce(policy.maintenance_refusal(inputs.situation))
         raise
 

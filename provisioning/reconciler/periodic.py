@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from datetime import timedelta
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar
 from uuid import UUID
 
 from kombu.exceptions import OperationalError
@@ -39,7 +39,6 @@ from tenants.tokens.keys import has_new_signing_key
 
 logger = logging.getLogger(__name__)
 
-Result = TypeVar("Result")
 
 # One tick reads at most this many due rows, so its cost is constant.
 BATCH = 100
@@ -402,7 +401,7 @@ def _unwritable_slugs() -> set[str]:
     return {region.slug for region in read.regions() if region.unreachable_since or region.maintenance_since}
 
 
-def call_regions(
+def call_regions[Result](
     targets: list[Region], request: Callable[[ClusterBackend], Result], seconds: float = REGION_TIMEOUT_SECONDS
 ) -> list[tuple[Region, Result | Exception]]:
     """Call several regions in parallel, so that none delays the others. A late one counts as unreachable.
@@ -414,7 +413,7 @@ def call_regions(
     return [(region, calls[region.slug].result(deadline - time.monotonic())) for region in targets]
 
 
-class _RegionCall(Generic[Result]):
+class _RegionCall[Result]:
     """One request to one region, in a daemon thread that never blocks process exit."""
 
     _in_flight: ClassVar[set[tuple[str, str]]] = set()
@@ -444,7 +443,7 @@ class _RegionCall(Generic[Result]):
         return self._result
 
 
-def _raise_if_error(response: Result | Exception) -> Result:
+def _raise_if_error[Result](response: Result | Exception) -> Result:
     if isinstance(response, Exception):
         raise response
     return response

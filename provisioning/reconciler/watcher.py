@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack, suppress
 from functools import partial
-from typing import TypeVar
 
 from django.db import close_old_connections, connection
 
@@ -24,7 +23,6 @@ from tenants.db_errors import is_unavailable
 
 logger = logging.getLogger(__name__)
 
-Result = TypeVar("Result")
 
 # The retry delay after a region refuses the watch. An operator has to fix that first.
 REFUSED_RETRY_SECONDS = 30.0
@@ -37,7 +35,9 @@ OUTAGE_RETRY_SECONDS = 2.0
 _outage_report = threading.Lock()
 
 
-def retry_during_outage(query: Callable[[], Result], *, pause: Callable[[float], object] = time.sleep) -> Result:
+def retry_during_outage[Result](
+    query: Callable[[], Result], *, pause: Callable[[float], object] = time.sleep
+) -> Result:
     """Retry a query for as long as the database is unavailable. Exiting would not bring it back."""
     with ExitStack() as stack:
         while True:

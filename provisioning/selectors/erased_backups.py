@@ -31,7 +31,7 @@ def revives_erased_data(source: Cluster, release: str) -> bool:
         return False
     try:
         return _open_archive(source).has_erasures()
-    except (Temporary, Permanent):
+    except Temporary, Permanent:
         return supports(source.release_id, Feature.ERASURES)
 
 
@@ -108,7 +108,7 @@ class StoredBackups:
         if pin.pk not in self._chain_starts and not self._is_store_down:
             try:
                 self._chain_starts[pin.pk] = _open_archive(self._cluster).find_backup_start(pin.number)
-            except (Temporary, Permanent):
+            except Temporary, Permanent:
                 self._is_store_down = True
         return self._chain_starts.get(pin.pk)
 
@@ -127,14 +127,14 @@ class StoredBackups:
             return set()
         try:
             return _open_archive(self._cluster).list_backups() - {it.number for it in self._backups}
-        except (Temporary, Permanent):
+        except Temporary, Permanent:
             return None
 
     @cached_property
     def _archive_start(self) -> datetime | None:
         try:
             return _open_archive(self._cluster).find_oldest_start()
-        except (Temporary, Permanent):
+        except Temporary, Permanent:
             return EPOCH
 
     def _estimate_expiries(self) -> dict[UUID, datetime]:

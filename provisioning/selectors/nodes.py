@@ -33,6 +33,6 @@ def query_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | 
     scopes = [PASSIVE_SCOPE] if row.sleeps_when_unused else []
     try:
         response = client.request("GET", target, token=tokens.issue_view_token(actor, row.audience_id, scopes))
-    except (NoResponse, pools.NoSlot):
+    except NoResponse, pools.NoSlot:
         return None
     return answer if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict) else None

@@ -139,7 +139,7 @@ def encode(body: Mapping[str, Any]) -> bytes:
     """Return a body as JSON. Raises `InvalidRequest`."""
     try:
         return json.dumps(body, allow_nan=False).encode()
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise InvalidRequest("The request has a number that is not finite, or is nested too deeply.") from None
 
 

@@ -61,7 +61,7 @@ def _read_names(text: str) -> list[str]:
         return [] if "{" in text else text.split(",")
     try:
         value = json.loads(text[1:])
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []
     if isinstance(value, list):
         return [it for it in value if isinstance(it, str)]

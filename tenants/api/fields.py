@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import UTC, date, datetime, time, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from django.utils.dateparse import parse_date
 from drf_spectacular.utils import extend_schema_field
@@ -12,12 +12,10 @@ from rest_framework import serializers
 
 from tenants.naming import MAX_NAME_LENGTH
 
-_Field = TypeVar("_Field", bound=serializers.Field[Any, Any, Any, Any])
 
-
-def documented(field: type[_Field], **schema: Any) -> type[_Field]:
+def documented[Field: serializers.Field[Any, Any, Any, Any]](field: type[Field], **schema: Any) -> type[Field]:
     """Return a field class that only documents limits in OpenAPI. A service enforces them with its own errors."""
-    described: type[_Field] = extend_schema_field(schema)(type(field.__name__, (field,), {}))
+    described: type[Field] = extend_schema_field(schema)(type(field.__name__, (field,), {}))
     return described
 
 
@@ -50,7 +48,7 @@ class ExpiryField(serializers.DateTimeField):
         """Return the first instant at which the credential is no longer valid."""
         try:
             day = parse_date(value)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             self.fail("invalid")
         if day is None:
             return super().to_internal_value(value)

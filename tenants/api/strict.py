@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from copy import copy
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from django.db import connection
 from django.http import HttpResponse, QueryDict
@@ -25,18 +25,18 @@ from tenants.api.queries import Query
 from tenants.auth import ORGANIZATION_HEADER
 from tenants.paging import Page
 
-_Handler = TypeVar("_Handler", bound=Callable[..., Any])
-
 # Most operations take a few seconds.
 POLL_SECONDS = 1
 # A program polls for as long as the response has this header.
 KEEP_POLLING = {"Retry-After": str(POLL_SECONDS)}
 
 
-def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handler], _Handler]:
+def accepts[Handler: Callable[..., Any]](
+    query: type[Query], *headers: OpenApiParameter
+) -> Callable[[Handler], Handler]:
     """Declare a handler's query parameters and precondition headers, for validation and for the OpenAPI document."""
 
-    def declare(handler: _Handler) -> _Handler:
+    def declare(handler: Handler) -> Handler:
         vars(handler).update(query=query, headers={header.name for header in headers})
         # The generator fails on a query without fields.
         return extend_schema(parameters=[*([query] if query().fields else []), *headers])(handler)

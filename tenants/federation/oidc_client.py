@@ -174,7 +174,7 @@ class Client:
         response = self.transport.send("POST", self.endpoints["token"], headers=headers, body=urlencode(form).encode())
         try:
             granted = dict(json.loads(response.body))
-        except (ValueError, TypeError, RecursionError):
+        except ValueError, TypeError, RecursionError:
             granted = {}
         if "id_token" in granted and response.status < HTTPStatus.MULTIPLE_CHOICES:
             return granted

@@ -75,7 +75,7 @@ def clean_certificates(text: str) -> str:
     parts = re.split(r"-+(?:BEGIN|END) CERTIFICATE-+|,", re.sub(r"\\[rn]|\ufeff", "", text))
     try:
         found = [x509.load_der_x509_certificate(b64decode(part)) for part in parts if part.strip()]
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         found = []
     if not 0 < len(set(found)) <= MAX_CERTIFICATES:
         raise InvalidRequest(f"Give 1 to {MAX_CERTIFICATES} signing certificates in PEM format.", field="certificates")
@@ -147,7 +147,7 @@ def _signed_assertion(provider: IdentityProvider, response: Any) -> Any:
             result: Any = XMLVerifier().verify(
                 response, x509_cert=certificate, id_attribute="ID", expect_config=expected
             )
-        except (SignXMLException, LxmlError, ValueError, TypeError):
+        except SignXMLException, LxmlError, ValueError, TypeError:
             continue
         signed = result.signed_xml
         if signed is not None and len(found := _find(signed, "/a:Assertion | /p:Response/a:Assertion")) == 1:

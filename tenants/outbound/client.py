@@ -119,7 +119,7 @@ def send(
             _seconds_until(deadline)
     except ssl.SSLCertVerificationError:
         raise OutboundFailed(f"{target.origin} has an untrusted or expired certificate, or another host's.") from None
-    except (OSError, HTTPException, ValueError):
+    except OSError, HTTPException, ValueError:
         if time.monotonic() >= deadline:
             raise OutboundFailed(f"{target.origin} did not respond within {seconds:g} s.") from None
         raise OutboundFailed(f"{target.origin} closed the connection, or speaks another protocol.") from None
@@ -212,7 +212,7 @@ def _tunnel(proxy: Proxy, address: str, port: int, deadline: float, stack: ExitS
         stream.sendall(proxy.make_request(address, port))
         with HTTPResponse(stream, method="CONNECT") as response:
             response.begin()
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         raise ProxyFailed(UNREACHABLE) from None
     check_tunnel(response.status)
     return stream

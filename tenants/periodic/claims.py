@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from datetime import datetime, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from django.db import transaction
 from django.db.models import Model, QuerySet
@@ -12,11 +12,8 @@ from django.db.models.functions import Now
 
 from tenants.periodic.progress import checkpoint, current_observer
 
-Row = TypeVar("Row", bound=Model)
-Rows = TypeVar("Rows", bound=QuerySet[Any, Any])
 
-
-def skip_locked(rows: Rows, *, for_deletion: bool = False) -> Rows:
+def skip_locked[Rows: QuerySet[Any, Any]](rows: Rows, *, for_deletion: bool = False) -> Rows:
     """Lock these rows until the transaction ends, and leave out those that another transaction has locked.
 
     This suits work that ends within that transaction. Only the rows of the query's own model are locked, and other
@@ -25,7 +22,9 @@ def skip_locked(rows: Rows, *, for_deletion: bool = False) -> Rows:
     return rows.select_for_update(of=("self",), no_key=not for_deletion, skip_locked=True)
 
 
-def claim(rows: QuerySet[Row], field: str, ttl: timedelta, *, limit: int = 1, now: datetime | None = None) -> list[Row]:
+def claim[Row: Model](
+    rows: QuerySet[Row], field: str, ttl: timedelta, *, limit: int = 1, now: datetime | None = None
+) -> list[Row]:
     """Take the first of these due rows, and set their time in `field` to `ttl` from now.
 
     This suits work that calls another server, and so must hold no lock. If the work fails or is cut off, its row is due
@@ -46,7 +45,7 @@ def claim(rows: QuerySet[Row], field: str, ttl: timedelta, *, limit: int = 1, no
     return claimed
 
 
-def claim_each(
+def claim_each[Row: Model](
     query_due: Callable[[], QuerySet[Row]], field: str, ttl: timedelta, *, limit: int, now: datetime | None = None
 ) -> Iterator[Row]:
     """Claim one row at a time, so that no claim expires while the rows before it are worked on."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from time import monotonic
-from typing import TypeVar
 
 from django.db import transaction
 
@@ -13,12 +12,10 @@ from tenants.actor import Actor
 
 CHECK_SECONDS = 5
 
-_Part = TypeVar("_Part")
 
-
-def stream_while_permitted(
-    *, actor: Actor, parts: Iterable[_Part], authorize: Callable[[Actor], object]
-) -> Iterator[_Part]:
+def stream_while_permitted[Part](
+    *, actor: Actor, parts: Iterable[Part], authorize: Callable[[Actor], object]
+) -> Iterator[Part]:
     """Pass a download's parts on, and abort its response once the caller could no longer start it.
 
     `authorize` gets the actor with its present rights, in a transaction with its scope, and raises to refuse it.

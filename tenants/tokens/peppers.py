@@ -6,7 +6,6 @@ import hmac
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
-from typing import TypeVar
 from uuid import UUID
 
 from cryptography.fernet import InvalidToken
@@ -19,8 +18,6 @@ from tenants.models import CredentialSecret, FirstPepper, Invitation, OperatorTo
 from tenants.scoping import scope
 from tenants.tokens.fingerprints import fingerprint_of
 from tenants.tokens.secret_values import decrypt, encrypt
-
-_Row = TypeVar("_Row", bound=Model)
 
 
 def list_peppers() -> list[str]:
@@ -48,7 +45,7 @@ def is_digest_of(text: str, stored: str) -> bool:
     return any(hmac.compare_digest(stored.lower(), presented) for presented in list_digests(text))
 
 
-def find_presented(rows: QuerySet[_Row], field: str, text: str) -> _Row | None:
+def find_presented[Row: Model](rows: QuerySet[Row], field: str, text: str) -> Row | None:
     """Return the row with a secret's hash, and give access to only that row. Two statements for each pepper tried."""
     for presented in list_digests(text):
         scope(presented=presented)

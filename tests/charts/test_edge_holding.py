@@ -46,7 +46,7 @@ class Region:
             _, writer = await asyncio.open_connection(
                 LOOPBACK, self.edge.public, ssl=self.edge.trust, server_hostname=name
             )
-        except (ConnectionResetError, ssl.SSLError):
+        except ConnectionResetError, ssl.SSLError:
             return False
         writer.transport.abort()
         return True

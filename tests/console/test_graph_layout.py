@@ -20,7 +20,7 @@ def from_top(layout):
 
 
 def rectangle(one, other):
-    return (*map(min, one, other), *map(max, one, other))
+    return (*map(min, one, other, strict=True), *map(max, one, other, strict=True))
 
 
 def overlap(one, other):

@@ -7,7 +7,6 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 from uuid import UUID
 
 import psycopg
@@ -15,8 +14,6 @@ import psycopg
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.process import find_all_holders
 from tests.e2e.stack import Stack
-
-Found = TypeVar("Found")
 
 SLOW_SECONDS = 0.5
 
@@ -87,7 +84,7 @@ def _slow_claims(admin: psycopg.Connection, cluster_id: str) -> Iterator[None]:
         admin.execute("DROP FUNCTION slow_claim() CASCADE")
 
 
-def poll_until(check: Callable[[], Found | None]) -> Found:
+def poll_until[Found](check: Callable[[], Found | None]) -> Found:
     """Return the first result that is not None. Polls often, because the awaited state is brief."""
     deadline = time.monotonic() + 60
     while (result := check()) is None:

@@ -59,7 +59,7 @@ class BusyGateway:
         )
 
 
-def make_handler(gateway: BusyGateway) -> "grpc.GenericRpcHandler[Any, Any]":
+def make_handler(gateway: BusyGateway) -> grpc.GenericRpcHandler[Any, Any]:
     """Return the part of the engine's protocol that the workers use."""
     methods = {
         method: grpc.unary_unary_rpc_method_handler(

@@ -87,7 +87,7 @@ def prepare_promises() -> None:
 def run_and_read(parts: Sequence[Part]) -> list[Result]:
     """Run the parts at once, and print the output of those that fail."""
     print(f"Running the suites: {', '.join(dict.fromkeys(name for it in parts for name in it.selection))}", flush=True)
-    results = list(map(read_result, parts, run_parts(parts)))
+    results = list(map(read_result, parts, run_parts(parts), strict=False))
     for result in results:
         if result.failures:
             print(result.part.log.read_text(errors="replace"))

@@ -95,7 +95,7 @@ class Bed:
         """Return the host PID of the init process, or None if it is not running."""
         try:
             record = json.loads(self.init_file.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         pid = int(record["pid"])
         return pid if _start_time(pid) == record["begun"] else None
@@ -104,7 +104,7 @@ class Bed:
         """Return whether the current process runs inside this testbed."""
         try:
             record = json.loads(self.init_file.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return bool(record["network"] == _network_namespace())
 

@@ -156,7 +156,7 @@ class Plane:
         """Return a component's process if it is running. Call only inside the testbed, because PIDs are namespaced."""
         try:
             process = OsProcess(int((self.processes / component).read_text()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         program = self._program(component)
         return process if process.command[: len(program)] == program else None
@@ -200,7 +200,7 @@ def load_plane(folder: Path, programs: Programs) -> Plane | None:
     """Return the control plane stored in this folder, or None."""
     try:
         record: dict[str, Any] = json.loads((folder / "plane.json").read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return Plane(folder, programs, int(record["slot"]), str(record["domain"]))
 

@@ -48,6 +48,6 @@ def _memory(folder: Path) -> tuple[float, float]:
     try:
         lines = (line.split() for line in (folder / "status").read_text().splitlines())
         sizes = {words[0]: int(words[1]) / 1024 for words in lines if words[:1] and words[0] in ("VmRSS:", "RssAnon:")}
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0.0, 0.0
     return sizes.get("VmRSS:", 0.0), sizes.get("RssAnon:", 0.0)

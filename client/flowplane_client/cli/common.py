@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 from requests import Response
@@ -18,10 +18,8 @@ from flowplane_client.errors import FlowplaneError, InvalidRequest
 from flowplane_client.files import decode_text, read_text
 from flowplane_client.transport import read_content
 
-_F = TypeVar("_F", bound=Callable[..., Any])
 
-
-def shared_option(*names: str, **settings: Any) -> Callable[[_F], _F]:
+def shared_option[F: Callable[..., Any]](*names: str, **settings: Any) -> Callable[[F], F]:
     """Return an option that the command's function does not get. `get_option` reads it."""
 
     def keep(context: click.Context, option: click.Parameter, value: Any) -> None:
@@ -64,7 +62,7 @@ timeout_option = shared_option(
 )
 
 
-def change_options(command: _F) -> _F:
+def change_options[F: Callable[..., Any]](command: F) -> F:
     """Add the options that `run_change` reads."""
     command = shared_option("--no-wait", is_flag=True, help="Return once the change is accepted.")(command)
     return dry_run_option(yes_option(timeout_option(command)))

@@ -6,7 +6,7 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -19,7 +19,6 @@ from flowplane_client.imports.report import Importance, Report, join_examples
 from flowplane_client.imports.source import Json, Source
 from flowplane_client.imports.target import Target
 
-_F = TypeVar("_F", bound=Callable[..., Any])
 _PROGRESS_SECONDS = 2
 _NUMBERS = re.compile(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?")
 _LABELS = {Importance.DECISIVE: "Important", Importance.NOTABLE: "Warning", Importance.MINOR: "Note"}
@@ -57,12 +56,12 @@ def imports() -> None:
     """
 
 
-def _engines(command: _F) -> _F:
+def _engines[F: Callable[..., Any]](command: F) -> F:
     moved = common.shared_option("--new-address", is_flag=True, help="The import's source has another address now.")
     return common.cluster_argument(click.argument("source")(moved(command)))
 
 
-def _selection_options(command: _F) -> _F:
+def _selection_options[F: Callable[..., Any]](command: F) -> F:
     tenant = click.option("--tenant", metavar="ID", help="Needed if the source has several. '' stands for none.")
     process = click.option("--process", "keys", metavar="KEY", multiple=True, help="Take only these processes.")
     forms = click.option(

@@ -53,7 +53,7 @@ class _Root(click.Group):
             raise  # click ends quietly
         except (OSError, UnicodeError) as error:
             ctx.exit(_report(FlowplaneError(str(error))))
-        except (KeyboardInterrupt, click.Abort):
+        except KeyboardInterrupt, click.Abort:
             ctx.exit(INTERRUPTED)
 
 

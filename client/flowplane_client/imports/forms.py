@@ -189,5 +189,5 @@ def _check_given(form_id: str, numbers: list[int], digests: list[bytes], shown: 
 def _read_id(content: bytes) -> str:
     try:
         return str(json.loads(content)["id"])
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return ""

@@ -57,7 +57,7 @@ class InstanceSender:
         for document in self._reader.read(rows) if rows else ():
             try:
                 content = json.dumps(document, separators=(",", ":"), ensure_ascii=False).encode()
-            except (RecursionError, UnicodeError):
+            except RecursionError, UnicodeError:
                 yield {"id": document["id"], "refusal": "Its calls are nested too deeply, or a text is not Unicode."}
                 continue
             needed = self._list_files(document)

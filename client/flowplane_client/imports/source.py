@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from itertools import islice
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote, urlsplit
 
 import requests
@@ -18,8 +18,6 @@ from flowplane_client.environment import read_variable
 from flowplane_client.imports.tokens import find_token
 
 Json = dict[str, Any]
-_T = TypeVar("_T")
-_R = TypeVar("_R")
 
 PAGE_ROWS = 1000
 _ATTEMPTS = 3
@@ -32,7 +30,7 @@ _PAGE_LIMIT = re.compile(r"Max results limit of ([1-9][0-9]{0,8}) exceeded")
 _SIGN_IN = "Set FLOWPLANE_SOURCE_USER and FLOWPLANE_SOURCE_PASSWORD, or FLOWPLANE_SOURCE_TOKEN, for an administrator."
 
 
-def split_into(size: int, items: Iterable[_T]) -> Iterator[list[_T]]:
+def split_into[T](size: int, items: Iterable[T]) -> Iterator[list[T]]:
     """Yield lists of at most this many items."""
     remaining = iter(items)
     while some := list(islice(remaining, size)):
@@ -73,7 +71,7 @@ class Source:
         self._pool.shutdown(cancel_futures=True)
         self._session.close()
 
-    def map(self, work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
+    def map[T, R](self, work: Callable[[T], R], items: Iterable[T]) -> list[R]:
         """Work on a few items at a time, since most of an import is waiting for the source."""
         return list(self._pool.map(work, items))
 
@@ -168,7 +166,7 @@ def _clean_url(text: str) -> str:
 def _describe_refusal(response: requests.Response, request: str, sign_in_advice: str) -> errors.FlowplaneError:
     try:
         detail = str(response.json()["message"])[:1000]
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         detail = ""
     advice = {401: sign_in_advice, 403: f"The request lacks a permission. {_SIGN_IN}"}.get(response.status_code)
     message = " ".join(filter(None, [f"The source answers {request} with {response.status_code}.", detail, advice]))

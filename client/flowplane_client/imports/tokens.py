@@ -136,7 +136,7 @@ class _ClientToken(SourceToken):
         try:
             try:
                 return self._request({"Authorization": f"Basic {basic}"})
-            except (NotAuthenticated, InvalidRequest):
+            except NotAuthenticated, InvalidRequest:
                 # A provider may allow each client only one of the two ways to send its secret.
                 return self._request({}, client_id=client_id, client_secret=secret)
         except FlowplaneError as error:
@@ -155,7 +155,7 @@ class _ClientToken(SourceToken):
             answer = response.json()
             self._renew_at = time.monotonic() + 0.8 * float(answer.get("expires_in") or "inf")
             return str(answer["access_token"])
-        except (ValueError, TypeError, KeyError, AttributeError):
+        except ValueError, TypeError, KeyError, AttributeError:
             raise FlowplaneError(f"Its answer has no access token. Check {_URL}.") from None
 
 

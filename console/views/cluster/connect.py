@@ -38,7 +38,7 @@ def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespons
         return _page(request, scope)
     try:
         return show_secret_once(request, scope, partial(_create, scope, cluster_id), partial(_page, request, scope))
-    except (NotFound, NotPermitted):
+    except NotFound, NotPermitted:
         raise
     except ControlPlaneError as error:
         messages.error(request, error.message)

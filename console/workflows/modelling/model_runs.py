@@ -75,7 +75,7 @@ def _read_run(request: HttpRequest) -> Json:
         raise InvalidRequest(f"A test run’s inputs can have at most {_MAX_RUN_BYTES >> 20} MB. Use smaller variables.")
     try:
         run = json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise InvalidRequest(_UNREADABLE) from None
     if not isinstance(run, dict) or not isinstance(run.get("inputs"), list):
         raise InvalidRequest(_UNREADABLE)

@@ -110,6 +110,6 @@ def _claim(page: ViewPage, listed: Json) -> bool:
     if listed["may_claim"] or listed["is_mine"]:
         try:
             page.change("claim_task", listed["key"])
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return False
     return True

@@ -8,7 +8,7 @@ fails does it drop the engine and read the log again.
 from __future__ import annotations
 
 from io import BytesIO
-from typing import TYPE_CHECKING, Self, TypeVar, assert_never
+from typing import TYPE_CHECKING, Self, assert_never
 
 import msgspec
 from msgspec.structs import replace
@@ -126,7 +126,6 @@ __all__ = [
     "RejectionCode",
 ]
 
-_T = TypeVar("_T")
 
 # While a defect hides when the next item is due, the due items are processed this often.
 _FALLBACK_POLL_MS = 1000
@@ -521,7 +520,7 @@ class Engine:
 
         return Imports(self._tokens, self._catcher, self._suspensions, self._execution.run)
 
-    def run_import(self, command: Callable[[Imports], _T]) -> _T:
+    def run_import[T](self, command: Callable[[Imports], T]) -> T:
         """Run one of those commands."""
         return command(self.imports)
 

@@ -130,7 +130,7 @@ class ManagementServer:
             method, target, version = head.split(b"\r\n", 1)[0].decode("ascii").split(" ")
             if not version.startswith("HTTP/1."):
                 raise ValueError(version)
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError):
+        except asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError:
             return json_response({"error": "bad_request"}, HTTPStatus.BAD_REQUEST)
         path = Dialect.MANAGEMENT.read_path(target)
         if found := self._table.find(method, path):

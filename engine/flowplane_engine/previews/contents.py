@@ -19,7 +19,7 @@ def list_models(content: bytes, *, is_form: bool = False) -> list[CallableModel]
     """Return the first processes or decisions of a file, or its form. An unreadable file has none."""
     try:
         found = _read_form(content) if is_form else _read_xml(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []
     return [it for it in found if 0 < len(it["id"]) <= _MAX_ID_LENGTH and it["id"].isprintable()][:_MAX_MODELS]
 

@@ -7,7 +7,7 @@ import json
 import re
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -15,8 +15,6 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.types import Json
 from flowplane_shared.job_types import LIMITED_SCOPE
 
-_Input = TypeVar("_Input", bound=msgspec.Struct)
-_Body = TypeVar("_Body")
 # A token's subject travels among its scopes, which every node passes on.
 ACTOR_PREFIX = "actor:"
 
@@ -90,7 +88,7 @@ class Request:
         """Raise `Refused` unless the token has this scope."""
         require_any(self.scopes, (scope,))
 
-    def read_query(self, kind: type[_Input]) -> _Input:
+    def read_query[Input: msgspec.Struct](self, kind: type[Input]) -> Input:
         """Return the query parameters. An empty one counts as missing. Raises `Refused`."""
         known = {field.name: field for field in msgspec.structs.fields(kind)}
         values: Json = {}
@@ -111,7 +109,7 @@ class Request:
         except msgspec.ValidationError as error:
             raise Refused(f"A parameter is not valid: {str(error).replace('$.', '')}.") from None
 
-    def read_body(self, kind: type[_Body]) -> _Body:
+    def read_body[Body](self, kind: type[Body]) -> Body:
         """Return the JSON body. Raises `Refused`."""
         try:
             content = self.body.removeprefix(codecs.BOM_UTF8) or b"{}"

@@ -43,7 +43,7 @@ def find_only_cell(call: ClientRequest, cells: CellMap) -> int:
         return 0
     try:
         body = msgspec.json.decode(call.body or b"{}", type=_FilterBody)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeError, RecursionError:
         return 0
     in_query = ",".join(parse_qs(call.target.partition("?")[2]).get("processInstanceId", ()))
     key = str(body.filter.process_instance_key or body.process_instance_id or in_query)

@@ -2,11 +2,10 @@
 
 from datetime import datetime
 from functools import cache
-from typing import Annotated, Any, ClassVar, Final, Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
+from typing import Annotated, Any, ClassVar, Final, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
-_Item = TypeVar("_Item")
 _NOTHING: Final = msgspec.Meta()
 
 
@@ -93,10 +92,10 @@ class PageQuery(Input, kw_only=True):
     order: Literal["asc", "desc"] | None = None
 
 
-class Page(TypedDict, Generic[_Item]):
+class Page[Item](TypedDict):
     """One page of a list."""
 
-    items: Annotated[list[_Item], about("The entries of this page.")]
+    items: Annotated[list[Item], about("The entries of this page.")]
     next_cursor: Annotated[str | None, about("Send it as `cursor` to get the next page. Null on the last page.")]
     total: Annotated[int, about("How many entries match on all pages. Counting may stop early.")]
     is_total_exact: Annotated[bool, about("False if counting has stopped, so that more than `total` match.")]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from lxml import etree  # type: ignore[import-untyped]
 
@@ -13,8 +13,6 @@ if TYPE_CHECKING:
     from flowplane_engine.pytest_plugin.client import EngineClient, Json, Variables
 
 __tracebackhide__ = True
-
-_T = TypeVar("_T")
 
 
 class InstanceProbe:
@@ -118,7 +116,7 @@ class InstanceProbe:
                 del entered[bodies.pop(element_id)]
         return list(entered.values())
 
-    def _expect(self, expected: str, find: Callable[[], _T]) -> _T:
+    def _expect[T](self, expected: str, find: Callable[[], T]) -> T:
         for _ in self._client.attempts():
             if found := find():
                 return found

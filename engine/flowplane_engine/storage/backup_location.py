@@ -53,7 +53,7 @@ def _parse_time(text: str) -> int:
         # A time without a zone cannot be subtracted.
         moment = (datetime.fromisoformat(text) - _EPOCH) // _MILLISECOND
         to_datetime(moment)
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         raise ValueError(f"{text!r} is not a time with its zone, such as 2026-12-24T14:03Z") from None
     return moment
 

@@ -63,7 +63,7 @@ class Continuation:
             return msgspec.json.decode(self._decided.read_bytes(), type=Decision)
         except FileNotFoundError:
             return None
-        except (msgspec.MsgspecError, UnicodeError):
+        except msgspec.MsgspecError, UnicodeError:
             message = f"{self._decided} is damaged. Delete it, start the node, and send POST /continue again."
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
 

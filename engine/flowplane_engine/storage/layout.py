@@ -133,7 +133,7 @@ class Layout:
             return cls(**json.loads((folder / LAYOUT_FILE).read_bytes()))
         except FileNotFoundError:
             return cls()
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             message = f"{folder / LAYOUT_FILE} is damaged. Recreate it with this node's values: {cls().to_json()}."
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
 

@@ -45,5 +45,5 @@ def read_inherited(folder: Path, timeline: int) -> HourlyCounts | None:
         stored = json.loads((folder / INHERITED_FILE).read_bytes())
         # An earlier release leaves the file in place when it switches to other data.
         return [(hour, count) for hour, count in stored["counts"]] if stored["epoch"] == timeline else None
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return None

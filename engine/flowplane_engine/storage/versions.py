@@ -96,7 +96,7 @@ class Origin:
             return cls(int(stored["epoch"]), str(stored["backup"]), str(stored["release"]))
         except FileNotFoundError:
             return cls(release=_FIRST_RELEASE)
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             raise CannotRun(
                 Problem.DATA_DAMAGED,
                 f"{folder / _ORIGIN} is damaged. Recreate it with the --data-epoch and --restore-from that this "

@@ -45,7 +45,7 @@ class Cipher:
         try:
             cipher = AESGCM(self._keys[key_id_of(value)])
             return cipher.decrypt(value[_ID_BYTES:_HEADER_BYTES], value[_HEADER_BYTES:], name.encode())
-        except (KeyError, InvalidTag, ValueError):
+        except KeyError, InvalidTag, ValueError:
             return None
 
     def is_current(self, value: bytes) -> bool:

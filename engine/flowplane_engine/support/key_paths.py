@@ -34,7 +34,7 @@ def find_key(document: bytes | str, members: list[str | int]) -> str | None:
     """Return the key at a path in a JSON document."""
     try:
         value = _decode(document)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return None
     for member in members:
         if isinstance(value, dict):

@@ -5,15 +5,12 @@ from __future__ import annotations
 import asyncio
 import socket
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from flowplane_shared.addresses import HEAD_START_SECONDS, Target, alternate_families
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
-
-_Server = TypeVar("_Server")
-_Connection = TypeVar("_Connection")
 
 
 async def open_stream(host: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -29,17 +26,17 @@ async def open_stream(host: str, port: int) -> tuple[asyncio.StreamReader, async
     return await connect_first(addresses, connect, lambda streams: streams[1].transport.abort())
 
 
-async def connect_first(
-    servers: Sequence[_Server],
-    connect: Callable[[_Server], Coroutine[Any, Any, _Connection]],
-    close: Callable[[_Connection], None],
-) -> _Connection:
+async def connect_first[Server, Connection](
+    servers: Sequence[Server],
+    connect: Callable[[Server], Coroutine[Any, Any, Connection]],
+    close: Callable[[Connection], None],
+) -> Connection:
     """Return the first connection that is made, and close any other. Raises the last server's error if all fail.
 
     An attempt begins when the one before it has failed, or has had its head start.
     """
     waiting = list(servers)
-    attempts: list[asyncio.Task[_Connection]] = []
+    attempts: list[asyncio.Task[Connection]] = []
     try:
         while True:
             if waiting:
@@ -58,6 +55,6 @@ async def connect_first(
             attempt.add_done_callback(partial(_discard, close))
 
 
-def _discard(close: Callable[[_Connection], None], attempt: asyncio.Task[_Connection]) -> None:
+def _discard[Connection](close: Callable[[Connection], None], attempt: asyncio.Task[Connection]) -> None:
     if not attempt.cancelled() and not attempt.exception():
         close(attempt.result())

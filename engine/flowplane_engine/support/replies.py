@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
-_T_co = TypeVar("_T_co", covariant=True)
-_Next = TypeVar("_Next")
 
 _RESULT_OF_WAIT: Final = object()
 
 
-class Reply(Generic[_T_co]):
+class Reply[T]:
     """A result or an error, and what it waits for.
 
     Most commands know their result at once, and wait only for the future of their batch. Any other waits for a
@@ -33,12 +31,12 @@ class Reply(Generic[_T_co]):
         self._error = error
         self._steps: list[Callable[[Callable[[], Any]], Any]] = []
 
-    def then(self, step: Callable[[Callable[[], _T_co]], _Next]) -> Reply[_Next]:
+    def then[Next](self, step: Callable[[Callable[[], T]], Next]) -> Reply[Next]:
         """Add a step that gives the new result. Its argument returns the result so far, or raises the error."""
         self._steps.append(step)
-        return cast("Reply[_Next]", self)
+        return cast("Reply[Next]", self)
 
-    def convert(self, convert: Callable[[_T_co], _Next]) -> Reply[_Next]:
+    def convert[Next](self, convert: Callable[[T], Next]) -> Reply[Next]:
         """Add a step for a result, which lets an error pass."""
         return self.then(partial(_convert, convert))
 
@@ -52,7 +50,7 @@ class Reply(Generic[_T_co]):
         future.set_result(None)
         return future
 
-    def finish(self, future: asyncio.Future[Any]) -> _T_co:
+    def finish(self, future: asyncio.Future[Any]) -> T:
         """Return the result or raise the error, which is `CancelledError` if the future was cancelled."""
         try:
             self._take(future.result())
@@ -60,7 +58,7 @@ class Reply(Generic[_T_co]):
             self._error = error
         return self._run_steps()
 
-    def __await__(self) -> Generator[Any, None, _T_co]:
+    def __await__(self) -> Generator[Any, None, T]:
         if self._wait is not None:
             try:
                 self._take((yield from self._wait.__await__()))
@@ -72,11 +70,11 @@ class Reply(Generic[_T_co]):
         if self._value is _RESULT_OF_WAIT:
             self._value = result
 
-    def _run_steps(self) -> _T_co:
+    def _run_steps(self) -> T:
         read: Callable[[], Any] = self._read
         for step in self._steps:
             read = partial(step, read)
-        return cast("_T_co", read())
+        return cast("T", read())
 
     def _read(self) -> object:
         if self._error is None:
@@ -88,14 +86,14 @@ class Reply(Generic[_T_co]):
             self._error = None
 
 
-def to_reply(pending: Awaitable[_Next]) -> Reply[_Next]:
+def to_reply[Next](pending: Awaitable[Next]) -> Reply[Next]:
     """Return what a handler has returned as a reply."""
     if isinstance(pending, Reply):
         return pending
     return Reply(pending)
 
 
-def begin_reply(handle: Callable[[], Awaitable[_Next]]) -> Reply[_Next]:
+def begin_reply[Next](handle: Callable[[], Awaitable[Next]]) -> Reply[Next]:
     """Call a handler, and return its reply. That reply also raises an error that the handler has raised at once."""
     try:
         return to_reply(handle())
@@ -103,5 +101,5 @@ def begin_reply(handle: Callable[[], Awaitable[_Next]]) -> Reply[_Next]:
         return Reply(None, error=error)
 
 
-def _convert(convert: Callable[[Any], _Next], read: Callable[[], Any]) -> _Next:
+def _convert[Next](convert: Callable[[Any], Next], read: Callable[[], Any]) -> Next:
     return convert(read())

@@ -8,22 +8,20 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.support.replies import Reply, to_reply
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-_First = TypeVar("_First")
 
-
-def follow(first: Awaitable[_First], step: Callable[[_First], object]) -> Reply[Any]:
+def follow[First](first: Awaitable[First], step: Callable[[First], object]) -> Reply[Any]:
     """Return the reply of a step that gets the first result. An error skips the step."""
     return follow_outcome(first, lambda read: step(read()))
 
 
-def follow_outcome(first: Awaitable[_First], step: Callable[[Callable[[], _First]], object]) -> Reply[Any]:
+def follow_outcome[First](first: Awaitable[First], step: Callable[[Callable[[], First]], object]) -> Reply[Any]:
     """Like `follow`, but the step's argument returns the first result, or raises the error."""
     outcome = asyncio.get_running_loop().create_future()
     _wait_for(first, step, outcome)

@@ -127,5 +127,5 @@ class RoutesForTests:
 def _read_ms(body: bytes, member: str) -> int:
     try:
         return msgspec.convert(msgspec.json.decode(body, type=dict[str, Any])[member], int, strict=False)
-    except (msgspec.MsgspecError, KeyError, UnicodeError, RecursionError):
+    except msgspec.MsgspecError, KeyError, UnicodeError, RecursionError:
         raise Refused(f'Send {{"{member}": MILLISECONDS}}, a whole number.', RpcStatus.INVALID_ARGUMENT) from None

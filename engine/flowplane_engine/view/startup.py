@@ -133,7 +133,7 @@ def read_restored(data: Path) -> Restored:
         return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
     except FileNotFoundError:
         pass
-    except (msgspec.MsgspecError, UnicodeError):
+    except msgspec.MsgspecError, UnicodeError:
         set_aside(data / RESTORED_SETTINGS)
     return Restored([], is_copy=False)
 

@@ -158,7 +158,7 @@ def main():
     try:
         with Connection(int(sys.argv[1])) as connection:
             work = _serve(connection)
-    except (EOFError, ConnectionError):
+    except EOFError, ConnectionError:
         return
     _run(*work)
 

@@ -102,7 +102,7 @@ class DistantKafka:
                 request = kind.decode(io.BytesIO(frame[10 + int.from_bytes(frame[8:10]) :]))
                 response = frame[4:8] + (await self._respond(request)).encode()
                 writer.write(len(response).to_bytes(4) + response)
-        except (OSError, EOFError, asyncio.CancelledError):
+        except OSError, EOFError, asyncio.CancelledError:
             writer.transport.abort()
 
     async def _respond(self, request):

@@ -174,7 +174,7 @@ class Run:
             with suppress(*REFUSALS):
                 await cluster.cells[1].call("PauseProcess", ProcessPause(self.paused_kind, is_paused))
 
-        await asyncio.gather(*map(change, times, (True, False)))
+        await asyncio.gather(*map(change, times, (True, False), strict=False))
 
     async def _disturb(self, cluster, cell):
         chance = self._chance

@@ -100,7 +100,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             memory_percent=_number(body.get("memory_percent")),
             **{name: _number(body.get(name)) for name in same},
         )
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return NodeFigures(NodeStatus.UNKNOWN)
 
 
@@ -127,7 +127,7 @@ def _count_led(body: dict[str, Any]) -> int | None:
 def _load(value: Any) -> MeasuredLoad | None:
     try:
         return MeasuredLoad(read_period(value["recent"]), list(map(read_period, value["periods"][:PERIOD_COUNT])))
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return None
 
 

@@ -324,7 +324,7 @@ class Node:
                 has_monitors=None if body.get("has_monitors") is None else body["has_monitors"] is True,
                 unreachable_cells=tuple(map(int, body.get("unreachable_cells", ()))),
             )
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             return NodeReport(NodeStatus.UNKNOWN)
 
     def back_up(self, backup: BackupRef) -> None:
@@ -405,7 +405,7 @@ class Node:
             state = TaskState(response.content["state"])
             reason = response.content["reason"]
             failure = _TRANSFER_FAILURES.get(reason, _OTHER_FAILURE)
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             return Transfer(TaskState.ABSENT)
         if reason == "number_taken":
             # Numbers are never reused, so this same backup completed before the request was repeated.

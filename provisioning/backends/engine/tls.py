@@ -121,7 +121,7 @@ def is_reusable(pair: KeyPair, authority: Authority, names: list[str]) -> bool:
         key = load_pem_private_key(pair.key, password=None)
         certificate.verify_directly_issued_by(authority.certificate)
         actual_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
+    except ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound:
         return False
     # No certificate outlasts its authority, so renewing one that ends with it would never stop.
     due_at = min(datetime.now(UTC) + RENEW_BELOW, authority.certificate.not_valid_after_utc)

@@ -31,7 +31,7 @@ def read_usage(client: NodeClient, find_timeline: Callable[[], int | None]) -> O
         activity = None
         if "issued_keys" in body:
             activity = ObservedActivity(body["has_work"] is not False, _parse_number(body["issued_keys"]))
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return None
     timeline = find_timeline() if named is None else named
     return None if timeline is None else ObservedUsage(timeline, started, inherited if timeline else {}, activity)

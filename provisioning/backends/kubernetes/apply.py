@@ -6,7 +6,7 @@ import json
 import logging
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
@@ -55,7 +55,6 @@ from provisioning.domain.spec import DesiredCluster
 
 logger = logging.getLogger(__name__)
 
-_Result = TypeVar("_Result")
 # The API server puts several errors into brackets. A Service is deleted only if its successor has no other one.
 _ONLY_CLASS_CHANGES = re.compile(r"is invalid: spec\.loadBalancerClass: .*may not change once set$")
 # A field that is no longer rendered looks like one that a third party has added, so only a digest shows it as drift.
@@ -207,9 +206,9 @@ def patch_stateful_set(
     retry_on_conflict(api, fenced, stateful_set, write)
 
 
-def retry_on_conflict(
-    api: Api, fenced: FencedNamespace, stateful_set: Object, write: Callable[[str], _Result]
-) -> _Result:
+def retry_on_conflict[Result](
+    api: Api, fenced: FencedNamespace, stateful_set: Object, write: Callable[[str], Result]
+) -> Result:
     """Write a StatefulSet at its version, and retry on conflict unless a newer reconciliation has taken over.
 
     Kubernetes' own status updates change the version often. After a conflict, the StatefulSet is read first and the

@@ -517,7 +517,7 @@ class KubernetesBackend:
         """See `ClusterBackend`. Lists three kinds."""
         return take_inventory(self._api)
 
-    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
+    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID]:
         """See `ClusterBackend`. Closing the generator stops the watch. One process per region is enough."""
         return KubernetesWatch(self._api, (*ALWAYS_WATCHED, *kinds_in(self._settings.values)), report_age).run()
 

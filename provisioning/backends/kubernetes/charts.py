@@ -197,7 +197,7 @@ class Charts:
         limit = str(value_at(self._settings.values, "resources.limits.cpu"))
         try:
             limit_millis = int(parse_quantity(limit) * 1000)  # type: ignore[no-untyped-call]
-        except (ValueError, OverflowError):  # there is none, or the chart will refuse it
+        except ValueError, OverflowError:  # there is none, or the chart will refuse it
             limit_millis = 0
         return min(desired.size.cpu_millis, limit_millis or desired.size.cpu_millis)
 

@@ -409,7 +409,7 @@ class LocalBackend:
         with translate_os_errors():
             yield from take_inventory(self._region)
 
-    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
+    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID]:
         """See `ClusterBackend`. The generator may be closed. One process per region is enough."""
         self._require_region()
         return LocalWatch(self._region, report_age).run()

@@ -36,7 +36,7 @@ class _SocketClient:
                 if response.length and len(content) < MAX_RESPONSE_BYTES:
                     return None
                 return NodeResponse(response.status, content)
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return None
 
 

@@ -194,7 +194,7 @@ def _node_ids(folder: Path, prefix: str, suffix: str) -> list[int]:
     """Return the ids in the names of a folder's entries, in order. A missing folder has none."""
     try:
         names = [path.name for path in folder.iterdir()]
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
     parts = (name.removeprefix(prefix).removesuffix(suffix) for name in names if name.startswith(prefix))
     return sorted(int(match[1]) for part in parts if (match := re.fullmatch(rf"{NODE_PREFIX}([1-9][0-9]*)", part)))

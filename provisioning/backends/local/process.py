@@ -33,7 +33,7 @@ class ProcessId:
         """Return the process id in a state file's content, or None if there is none."""
         try:
             return cls(int(record["pid"]), int(record["start_time"]), str(record["boot_id"]))
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             return None
 
     def to_record(self) -> dict[str, Any]:
@@ -106,7 +106,7 @@ class ProcessId:
         """Return the resident memory, or 0 if the process has exited."""
         try:
             pages = int(Path(f"/proc/{self.pid}/statm").read_text().split()[1])
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE") // BYTES_PER_MIB
 
@@ -170,5 +170,5 @@ def read_boot_id() -> str:
 def _stat_of(pid: int) -> list[str] | None:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None

@@ -68,7 +68,7 @@ class LocalWatch:
     _nodes: dict[NodeFolder, _WatchedNode] = field(default_factory=dict)
     _scan_at: float = 0.0
 
-    def run(self) -> Generator[UUID, None, None]:
+    def run(self) -> Generator[UUID]:
         """Yield the ids of clusters that change. Never returns.
 
         All clusters are yielded first, because any of them may have changed while no watch ran.

@@ -42,7 +42,7 @@ def empty_folders(organization_id: UUID) -> bool:
             try:
                 folder = StoreFolder(StoreClient(stores[location]), row.pk)
                 is_done = folder.delete_all(MAX_EXPIRED) and folder.is_empty()
-            except (Permanent, Temporary):
+            except Permanent, Temporary:
                 is_done = False
             if not is_done:
                 unfinished.add(location)

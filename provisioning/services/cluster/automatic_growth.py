@@ -122,7 +122,7 @@ def _try(row: Cluster, request: Callable[[], Obstacle | None]) -> Obstacle | Non
         return request()
     except LimitReached:
         return Obstacle.PLAN
-    except (InArrears, ApprovalRequired, CardRequired, TermsNotAccepted):
+    except InArrears, ApprovalRequired, CardRequired, TermsNotAccepted:
         return Obstacle.PAYMENT
     except ControlPlaneError as error:
         is_brief = isinstance(error, OperationInProgress) and row.operations.filter(state__in=OPEN_STATES).exists()

@@ -134,7 +134,7 @@ def _find_others(organization: Organization, ids: Collection[str]) -> list[Organ
     for text in ids:
         try:
             found.add(Organization.objects.get(pk=UUID(text)))
-        except (ValueError, Organization.DoesNotExist):
+        except ValueError, Organization.DoesNotExist:
             raise InvalidSpec(f"No organization has the ID “{text}”.", field="together_with") from None
     return sorted(found - {organization}, key=str)
 

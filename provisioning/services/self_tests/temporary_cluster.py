@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from django.conf import settings
 
@@ -17,8 +17,6 @@ from provisioning import executor, planner
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster, TaskState
 from provisioning.models import SelfTest, Size
-
-Result = TypeVar("Result")
 
 POLL_SECONDS = 1.0
 # The cleanup has the higher token, so a test that wakes up after it can start nothing.
@@ -34,7 +32,7 @@ class Waiter:
     seconds: float
     on_wait: Callable[[str], None]
 
-    def retry(self, attempt: Callable[[], Result]) -> Result:
+    def retry[Result](self, attempt: Callable[[], Result]) -> Result:
         """Return the call's result, or raise its last error when the time is up."""
         deadline = time.monotonic() + self.seconds
         while True:

@@ -33,7 +33,7 @@ def check_keys(inputs: read.ReconcileInput, result: ReconcileResult) -> Reconcil
     try:
         if _lacks_key(row, row.data_source, counts_settings=would_pass):
             return result.as_failed_restore(KEY_MISSING, RestoreFault.KEY_MISSING)
-    except (Temporary, Permanent):
+    except Temporary, Permanent:
         if would_pass:
             return result.as_failed_restore(_NOT_CHECKED, RestoreFault.STORE_UNAVAILABLE)
     return result

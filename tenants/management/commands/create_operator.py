@@ -97,7 +97,7 @@ def _prompt() -> str:
         raise CommandError("There is no terminal to ask for a password. Use --password-stdin or --password-file.")
     try:
         password, repeated = getpass("Password: "), getpass("Password (again): ")
-    except (EOFError, KeyboardInterrupt):
+    except EOFError, KeyboardInterrupt:
         raise CommandError("Cancelled. Nothing was changed.") from None
     if password != repeated:
         raise CommandError("The two passwords differ. Nothing was changed.")

@@ -126,7 +126,7 @@ def _read_records(name: str) -> set[str]:
     pools.enter(pools.OUTSIDE_SERVERS, is_read=True)
     try:
         answer = resolver.resolve(f"{name}.", "TXT", lifetime=DNS_SECONDS)
-    except (resolver.NXDOMAIN, resolver.NoAnswer):
+    except resolver.NXDOMAIN, resolver.NoAnswer:
         return set()
     except exception.DNSException as error:
         raise DomainUnverified(

@@ -6,7 +6,6 @@ import math
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
-from typing import ParamSpec, TypeVar
 from uuid import UUID
 
 from common.errors import Temporary
@@ -20,11 +19,8 @@ from tests.polling import back_off
 # For conditions that take a few seconds in an idle region.
 TIMEOUT_SECONDS = 180.0
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def with_retries(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
+def with_retries[**P, T](call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
     """Call a backend and retry on `Temporary`, as the reconciler does."""
     started = time.monotonic()
     while True:

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TypeVar
 
 import grpc
 
@@ -18,12 +17,10 @@ from examples.order_fulfilment.retries import RETRYABLE_CODES
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS
 from tests.provisioning.backends.tokens import EngineClient
 
-T = TypeVar("T")
-
 PAUSE_SECONDS = 0.2
 
 
-def retried(call: Callable[[], T]) -> T:
+def retried[T](call: Callable[[], T]) -> T:
     """Repeat a call after the errors that the example retries. Any other error fails the test."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

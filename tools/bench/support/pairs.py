@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from tools.bench.support.sizes import sized
 
@@ -17,8 +16,6 @@ RESAMPLES = sized(10_000, tiny=100)
 # A round is retried, up to `MAX_TRIES` times in all, if tasks waited for a CPU for more than this share of its time.
 MAX_STALLED = 0.25
 MAX_TRIES = sized(3, tiny=1)
-
-_Figure = TypeVar("_Figure")
 
 
 @dataclass(frozen=True)
@@ -65,15 +62,15 @@ class Stalls:
         )
 
 
-def interleaved(
-    sides: Mapping[str, Callable[[], _Figure]], rounds: int, stalls: Stalls | None = None
-) -> dict[str, list[_Figure]]:
+def interleaved[Figure](
+    sides: Mapping[str, Callable[[], Figure]], rounds: int, stalls: Stalls | None = None
+) -> dict[str, list[Figure]]:
     """Measure every side once per round, reversing the order each round.
 
     With `stalls`, a round is repeated if other processes disturbed it. Use this only for sides that need at most one
     CPU; others would disturb themselves.
     """
-    results: dict[str, list[_Figure]] = {name: [] for name in sides}
+    results: dict[str, list[Figure]] = {name: [] for name in sides}
     for number in range(rounds):
         order = list(sides) if number % 2 == 0 else list(sides)[::-1]
         for name, figure in _round(sides, order, stalls).items():
@@ -81,9 +78,9 @@ def interleaved(
     return results
 
 
-def _round(
-    sides: Mapping[str, Callable[[], _Figure]], order: Sequence[str], stalls: Stalls | None
-) -> dict[str, _Figure]:
+def _round[Figure](
+    sides: Mapping[str, Callable[[], Figure]], order: Sequence[str], stalls: Stalls | None
+) -> dict[str, Figure]:
     for attempt in range(MAX_TRIES):
         with stalled() as share:
             figures = {name: sides[name]() for name in order}

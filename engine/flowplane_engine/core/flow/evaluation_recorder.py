@@ -61,7 +61,7 @@ class EvaluationRecorder:
     def _encode(self, value: Any) -> str:
         try:
             text = encode_json(value)[:MAX_VALUE_BYTES].decode(errors="ignore")
-        except (EvaluationError, UnicodeError):
+        except EvaluationError, UnicodeError:
             # An input or a required decision may have a value that JSON cannot hold.
             text = "null"
         # Large values leave half of the record's size limit to the rules.

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.core.tables.instances import ElementInstance
-
-_T = TypeVar("_T")
 
 
 @dataclass(slots=True)
@@ -32,7 +30,7 @@ class Instructed:
         """Return whether an instance must not finish yet."""
         return self.has_more and instance is self.process_instance
 
-    def select(self, instance: ElementInstance, parts: Sequence[_T], *, are_listeners: bool) -> Sequence[_T]:
+    def select[T](self, instance: ElementInstance, parts: Sequence[T], *, are_listeners: bool) -> Sequence[T]:
         """Return an element instance's listeners or parameters, unless the client skips them."""
         is_skipped = self.skips_listeners if are_listeners else self.skips_parameters
         if parts and is_skipped and instance.process_instance is self.process_instance:

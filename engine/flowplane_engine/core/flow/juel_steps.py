@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Transfer, Value
     from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
 
-_T = TypeVar("_T")
 
 _NULL: Final = Stored(b"null", "Null")
 # What copying a variable costs, in the steps of a context's budget.
@@ -94,7 +93,7 @@ class JuelStep:
             listener.evaluate(self.context)
         self.host.event_name = ""
 
-    def _select(self, parts: Sequence[_T], *, are_listeners: bool = False) -> Sequence[_T]:
+    def _select[T](self, parts: Sequence[T], *, are_listeners: bool = False) -> Sequence[T]:
         if self._tokens.instructed is None:
             return parts
         return self._tokens.instructed.select(self.instance, parts, are_listeners=are_listeners)

@@ -70,7 +70,7 @@ class VariableChanges:
         self.effort += (len(before) + len(after)) / BYTES_OF_FULL_EFFORT
         try:
             return not equals(decode_json(bytes(before)), decode_json(bytes(after)), Context({}, 0))
-        except (EvaluationError, RecursionError):
+        except EvaluationError, RecursionError:
             return True
 
     def _sees_any(

@@ -212,6 +212,6 @@ def read_time(text: str) -> int:
     """Return one of the source's times in ms since 1970. Raises `CannotMove`."""
     try:
         return max((datetime.fromisoformat(text) - _EPOCH) // timedelta(milliseconds=1), 1)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         advice = "Give the source's REST API its default date format, which has the time zone."
         raise CannotMove(f"The time {text[:100]!r} cannot be read. {advice}") from None

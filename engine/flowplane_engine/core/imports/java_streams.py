@@ -5,9 +5,7 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import Any, Final, NamedTuple, TypeVar
-
-_T = TypeVar("_T")
+from typing import Any, Final, NamedTuple
 
 _HEADER: Final = b"\xac\xed\x00\x05"
 _FIRST_HANDLE: Final = 0x7E0000
@@ -77,7 +75,7 @@ def read_stream(content: bytes) -> Any:
         return _Reader(content).read()
     except UnicodeError:
         raise NotConvertible("holds a text that is not valid Unicode") from None
-    except (ValueError, IndexError, struct.error):
+    except ValueError, IndexError, struct.error:
         raise NotConvertible("has serialized data that a cluster cannot read") from None
 
 
@@ -116,7 +114,7 @@ class _Reader:
         halves = content.replace(b"\xc0\x80", b"\0").decode("utf-8", "surrogatepass")
         return halves.encode("utf-16-le", "surrogatepass").decode("utf-16-le")
 
-    def _remember(self, value: _T) -> _T:
+    def _remember[T](self, value: T) -> T:
         self._handles.append(value)
         return value
 

@@ -96,7 +96,7 @@ class _TimeReader:
             return Constant(kind, self._stream.read(self._take("H")).decode())
         try:
             return self._read_time(kind)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise NotConvertible(f"holds a java.time.{kind} outside the years 1 to 9999") from None
 
     def _read_time(self, kind: str) -> JavaTime:

@@ -43,7 +43,7 @@ def restore_schedule(element: Element, due_text: str, began_at: int, zone: str) 
         _check_zone(element, due_text, zone)
     try:
         schedule = _restore_cycle(element, event.timer.text.strip(), due, began_at, zone)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise _refuse_count(element) from None
     if is_cron(schedule.interval) or is_fixed(schedule.interval):
         return schedule._replace(interval=attach_zone(zone, schedule.interval))

@@ -7,7 +7,7 @@ Attachments are always paged out.
 from __future__ import annotations
 
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.budgets import LARGE_BYTES
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.state.state import State
 
-T = TypeVar("T")
 
 # A tree beyond this size takes milliseconds to page, and may have thousands of jobs. It stays in memory much longer.
 _HEAVY_BYTES: Final = 256 * 1024
@@ -111,7 +110,7 @@ class Eviction:
         messages = sum(map(measure_message, state.messages.values())) + MESSAGE_BYTES * len(state.remote_subscriptions)
         return messages + int(sum(map(_read_size, state.instances.values())))
 
-    def _evict(
+    def _evict[T](
         self, oldest_first: Sequence[T], measure: Callable[[T], int], budget: int, store: Callable[[T], None]
     ) -> None:
         totals = self._state.pages.totals

@@ -96,7 +96,7 @@ def read_form_tag(content: bytes) -> str:
     """Return the version tag of a deployed form, or ""."""
     try:
         tag = json.loads(content).get("versionTag")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         # A replay may have less of the stack left than the deployment had.
         return ""
     if isinstance(tag, str):

@@ -5,7 +5,7 @@ Each is a property, because mypyc ignores a descriptor's `__set__`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from collections import OrderedDict
@@ -16,14 +16,13 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.loop_progress import LoopProgress
     from flowplane_engine.languages.bpmn.graph import Element
 
-_Instance = TypeVar("_Instance")
 
 # These are shared by all instances that have none of their own, and never written to.
 NO_INSTANCES: Final[dict[int, Any]] = {}
 _NO_TYPES: Final[dict[str, str]] = {}
 
 
-class RareValues(Generic[_Instance]):
+class RareValues[Instance]:
     """The values of an instance that has set at least one of the attributes."""
 
     __slots__ = (
@@ -53,11 +52,11 @@ class RareValues(Generic[_Instance]):
         self.arrived_flows: tuple[int, ...] = ()
         self.branch_ended_at: int = 0
         self.business_id: str = ""
-        self.child_index: dict[Element, OrderedDict[int, _Instance]] | None = None
+        self.child_index: dict[Element, OrderedDict[int, Instance]] | None = None
         self.correlation_key: str = ""
         self.ends_after: tuple[str, ...] = ()
         self.former: tuple[str, int] | None = None
-        self.kept: dict[int, _Instance] = NO_INSTANCES
+        self.kept: dict[int, Instance] = NO_INSTANCES
         self.lacks_business_id: bool = False
         self.listening: Listening | None = None
         self.locks_business_id: bool = False
@@ -72,14 +71,14 @@ class RareValues(Generic[_Instance]):
         self.work_delay: Delay | None = None
 
 
-class RareFields(Generic[_Instance]):
+class RareFields[Instance]:
     """The base of `ElementInstance`, which describes the attributes."""
 
     __slots__ = ("rare_fields",)
 
-    rare_fields: RareValues[_Instance] | None
+    rare_fields: RareValues[Instance] | None
 
-    def _provide_values(self) -> RareValues[_Instance]:
+    def _provide_values(self) -> RareValues[Instance]:
         if self.rare_fields is None:
             self.rare_fields = RareValues()
         return self.rare_fields
@@ -112,11 +111,11 @@ class RareFields(Generic[_Instance]):
             self._provide_values().business_id = value
 
     @property
-    def child_index(self) -> dict[Element, OrderedDict[int, _Instance]] | None:
+    def child_index(self) -> dict[Element, OrderedDict[int, Instance]] | None:
         return None if self.rare_fields is None else self.rare_fields.child_index
 
     @child_index.setter
-    def child_index(self, value: dict[Element, OrderedDict[int, _Instance]] | None) -> None:
+    def child_index(self, value: dict[Element, OrderedDict[int, Instance]] | None) -> None:
         if value is not None or self.rare_fields is not None:
             self._provide_values().child_index = value
 
@@ -148,11 +147,11 @@ class RareFields(Generic[_Instance]):
             self._provide_values().former = value
 
     @property
-    def kept(self) -> dict[int, _Instance]:
+    def kept(self) -> dict[int, Instance]:
         return NO_INSTANCES if self.rare_fields is None else self.rare_fields.kept
 
     @kept.setter
-    def kept(self, value: dict[int, _Instance]) -> None:
+    def kept(self, value: dict[int, Instance]) -> None:
         if value is not NO_INSTANCES or self.rare_fields is not None:
             self._provide_values().kept = value
 

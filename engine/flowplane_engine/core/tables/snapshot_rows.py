@@ -9,7 +9,7 @@ from __future__ import annotations
 import mmap
 import struct
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, BinaryIO, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, BinaryIO, TypeAlias, cast
 
 import msgspec
 from msgspec.structs import astuple
@@ -41,7 +41,6 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-_T = TypeVar("_T")
 
 _BLOCK_BYTES = 128 * 1024
 # MessagePack's head of a list, with the widest count, so that it can be filled in afterwards.
@@ -316,7 +315,7 @@ def _write_list(values: Iterable[object], file: BinaryIO) -> None:
     file.seek(end)
 
 
-def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
+def unpack[T](blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[T]]) -> Iterator[T]:
     """Yield the rows of a table."""
     for block in blocks:
         pieces: Iterable[bytes | memoryview] = (block,)

@@ -7,7 +7,7 @@ neither a message nor a subscription has to look at all of them.
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -26,27 +26,22 @@ class _Subscription(Protocol):
     def process_id(self) -> str: ...
 
 
-_S = TypeVar("_S", bound=_Subscription)
-_Name = TypeVar("_Name")
-_Entries = TypeVar("_Entries", bound=dict[int, Any])
-
-
-class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
+class Subscriptions[S: _Subscription](dict[Topic, dict[int, S]]):
     """The subscriptions of each topic, by their keys. Only its own methods change them."""
 
     def __init__(self, *, is_by_key: bool = False) -> None:
         """`is_by_key`: all keys are of one partition, so they tell which subscription is older."""
         self._is_by_key = is_by_key
-        self._queues: dict[Topic, dict[str, OrderedDict[int, _S]]] = {}
+        self._queues: dict[Topic, dict[str, OrderedDict[int, S]]] = {}
 
-    def add(self, subscription: _S) -> None:
+    def add(self, subscription: S) -> None:
         """Add a subscription after the others of its topic."""
         topic = subscription.name, subscription.correlation_key
         self.setdefault(topic, {})[subscription.key] = subscription
         if (queues := self._queues.get(topic)) is not None:
             queues.setdefault(subscription.process_id, OrderedDict())[subscription.key] = subscription
 
-    def insert(self, subscription: _S) -> None:
+    def insert(self, subscription: S) -> None:
         """Add a subscription that may be older than others."""
         self._queues.pop((subscription.name, subscription.correlation_key), None)
         self.add(subscription)
@@ -61,14 +56,14 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
             if not queues:
                 del self._queues[topic]
 
-    def select(self, topic: Topic, business_id: str) -> Mapping[int, _S]:
+    def select(self, topic: Topic, business_id: str) -> Mapping[int, S]:
         """Return the subscriptions that a message with this business id, or with none, can reach."""
         subscriptions = self.get(topic, {})
         if not business_id:
             return subscriptions
         return {key: it for key, it in subscriptions.items() if it.business_id == business_id}
 
-    def by_process(self, topic: Topic, business_id: str = "") -> Mapping[str, OrderedDict[int, _S]]:
+    def by_process(self, topic: Topic, business_id: str = "") -> Mapping[str, OrderedDict[int, S]]:
         """Like `select`, but by process, the oldest first. Processes are ordered by their oldest subscription."""
         queues = None if business_id else self._queues.get(topic)
         if queues is None:
@@ -84,7 +79,7 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
         return dict(sorted(queues.items(), key=lambda item: next(iter(item[1]))))
 
 
-def discard(index: dict[_Name, _Entries], name: _Name, key: int) -> None:
+def discard[Name, Entries: dict[int, Any]](index: dict[Name, Entries], name: Name, key: int) -> None:
     """Remove an entry from an index, and drop its name if no entries remain."""
     entries = index.get(name)
     if entries is not None and entries.pop(key, None) is not None and not entries:

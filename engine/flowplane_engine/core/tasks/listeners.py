@@ -88,7 +88,7 @@ def _create_listener_job(tokens: Tokens, instance: ElementInstance, listening: L
         headers = task_listeners.describe_change(instance, listening, listener.headers)
     try:
         create_job(tokens, instance, listener, headers, kind, listening.event)
-    except (EvaluationError, CannotContinue):
+    except EvaluationError, CannotContinue:
         if listening.done:
             # An earlier listener may have to supply the value, so all run again after the incident.
             tokens.emit(ListenersAdvanced(instance.key, 0))

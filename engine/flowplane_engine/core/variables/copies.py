@@ -103,6 +103,6 @@ def _is_respelled(old: msgspec.Raw, new: msgspec.Raw) -> bool:
         if (b"\\" in first or b"\\" in second) and first.count(b"\\") != second.count(b"\\"):
             first = msgspec.json.encode(_decode_keeping_digits(first))
             second = msgspec.json.encode(_decode_keeping_digits(second))
-    except (ValueError, msgspec.DecodeError, RecursionError):
+    except ValueError, msgspec.DecodeError, RecursionError:
         return False
     return first == second

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from functools import partial
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.core.flow.moments import is_relative
 from flowplane_engine.core.records.events import Arrival, Moment
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import Wait
     from flowplane_engine.core.waits.forecasts import Forecast
 
-_Value = TypeVar("_Value")
 
 # A held deadline also holds the events behind it, such as a cancellation, and makes partitions keep expired messages.
 MAX_EXTENSION_MS: Final = 3_600_000
@@ -129,7 +128,7 @@ class Inbox:
             self._subscriptions = OpenSubscriptions(self._state, self._keys)
         return self._subscriptions
 
-    def find_lowest(self, measure: Callable[[Inbox, Wait], _Value | None]) -> tuple[_Value, Wait] | None:
+    def find_lowest[Value](self, measure: Callable[[Inbox, Wait], Value | None]) -> tuple[Value, Wait] | None:
         """Return the wait with the lowest measure, and that measure. A measure may only fall with an `add`."""
         state = self._state
         revisited = []
@@ -147,7 +146,7 @@ class Inbox:
             return None
         return lowest[0], state.waits[lowest[1]]
 
-    def _measure(self, measure: Callable[[Inbox, Wait], _Value | None], key: int) -> _Value | None:
+    def _measure[Value](self, measure: Callable[[Inbox, Wait], Value | None], key: int) -> Value | None:
         wait = self._state.waits.get(key)
         if wait is None:
             return None

@@ -54,7 +54,7 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule | N
     except CycleOver:
         reason = f"all times of the cycle of {element.label} have passed: give it a later start or more repetitions"
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         timer = element.event.timer
         kind = element.event.timer_kind.value
         reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.label} needs a {kind}"
@@ -121,7 +121,7 @@ def find_repetition(timer: Timer, now: int, zone: str) -> TimerRepeated | None:
     try:
         interval, previous = move_cycle(timer.element, timer.interval, timer.due or now, zone, now)
         due = next_due(interval, previous, now)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         # The cycle has ended with its last year, or with the calendar.
         return None
     if left > 0:

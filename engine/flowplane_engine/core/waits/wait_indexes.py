@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from heapq import heapify, heappop, heappush, heapreplace
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription
 from flowplane_engine.core.waits.lending import find_topic
@@ -18,25 +18,23 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import Wait
 
-_Value = TypeVar("_Value")
 
-
-class Ranking(Generic[_Value]):
+class Ranking[Value]:
     """A heap of keys by a measure that may rise unannounced. A key whose measure is None drops out.
 
     Each call gets the measure, because it refers to the ranking's owner, and keeping it would form a cycle.
     """
 
-    def __init__(self, keys: Iterable[int], measure: Callable[[int], _Value | None]) -> None:
+    def __init__(self, keys: Iterable[int], measure: Callable[[int], Value | None]) -> None:
         self._heap = [(value, key) for key in keys if (value := measure(key)) is not None]
         heapify(self._heap)
 
-    def add(self, key: int, measure: Callable[[int], _Value | None]) -> None:
+    def add(self, key: int, measure: Callable[[int], Value | None]) -> None:
         """Add a key, or note that its measure has fallen."""
         if (value := measure(key)) is not None:
             heappush(self._heap, (value, key))
 
-    def find_lowest(self, measure: Callable[[int], _Value | None]) -> tuple[_Value, int] | None:
+    def find_lowest(self, measure: Callable[[int], Value | None]) -> tuple[Value, int] | None:
         """Return the lowest measure with its key."""
         while self._heap:
             lowest = self._heap[0]

@@ -85,6 +85,6 @@ def _read_numbers(xml: XmlElement, *names: str) -> list[int]:
     """Return these attributes, or nothing if one of them is no usable number."""
     try:
         numbers = [round(float(document.attribute(xml, name))) for name in names]
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return []
     return numbers if max(map(abs, numbers)) <= _MAX_COORDINATE else []

@@ -74,7 +74,7 @@ def load_zone(name: str) -> zoneinfo.ZoneInfo:
     """
     try:
         return zoneinfo.ZoneInfo(name)
-    except (zoneinfo.ZoneInfoNotFoundError, OSError):  # a folder of the zone data, such as "Europe", is an OSError
+    except zoneinfo.ZoneInfoNotFoundError, OSError:  # a folder of the zone data, such as "Europe", is an OSError
         raise ValueError(f"there is no time zone {name!r}") from None
 
 

@@ -114,7 +114,7 @@ class UnaryTests:
         except Exception:  # noqa: BLE001 - `matches` reports it if an evaluation reaches the cell
             return None
         # A note says that a name was looked up, such as `nullnull`.
-        if context.notes or not all(map(_is_constant, self._tests, values)):
+        if context.notes or not all(map(_is_constant, self._tests, values, strict=False)):
             return None
         return ConstantTests(values, self._is_negated)
 

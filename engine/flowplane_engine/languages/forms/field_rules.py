@@ -74,7 +74,7 @@ def _check_moment(field: dict[str, Any], value: Any, now_ms: int) -> Iterator[st
             time.fromisoformat(value)
             return
         day = date.fromisoformat(value) if subtype == "date" else datetime.fromisoformat(value).date()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         noun = "date and time" if subtype == "datetime" else subtype
         yield f"must be a valid {noun}, written like {_MOMENTS[subtype]}"
         return
@@ -120,6 +120,6 @@ def _matches(pattern: str, text: str) -> bool:
         return any(regex.search(pattern, it, regex.ASCII, timeout=_PATTERN_SECONDS) for it in spellings)
     except TimeoutError:
         return False
-    except (regex.error, OverflowError, ValueError):
+    except regex.error, OverflowError, ValueError:
         # Only JavaScript can run this pattern. Refusing every text would make the task impossible.
         return True

@@ -39,7 +39,7 @@ def refusing_malformed() -> Iterator[None]:
     """Raise `NotInForm` if entries cannot be read, or do not have the form's shape."""
     try:
         yield
-    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeError, RecursionError:
         raise NotInForm("The values must be a JSON object, with the form's groups and lists.") from None
 
 

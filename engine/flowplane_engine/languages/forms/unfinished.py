@@ -61,7 +61,7 @@ def _select_accepted(slot: Slot, stored: dict[str, Raw], given: dict[str, Raw]) 
         before = stored.get(name, NULL)
         try:
             merge_value(member, before, value, name)
-        except (NotInForm, msgspec.MsgspecError):
+        except NotInForm, msgspec.MsgspecError:
             # The other fields of a list or a group keep their entries.
             if member.is_list:
                 with suppress(msgspec.ValidationError):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, type_name
 from flowplane_engine.languages.feel.errors import explain_failure
@@ -17,7 +17,6 @@ from flowplane_engine.languages.juel.parser import parse
 from flowplane_engine.languages.juel.stored import UNWRAPPED_TYPES, Stored, store, to_feel, type_of
 from flowplane_engine.languages.juel.syntax import JuelSyntaxError, Kind, Node
 
-_T = TypeVar("_T")
 _MAX_PROBLEMS: Final = 5
 _READ_ONLY: Final = "an expression at this place cannot change anything. Move the change to a listener"
 
@@ -106,7 +105,7 @@ class JuelExpression(Expression):
         """Return the value as Java writes it, or None for null."""
         return self._evaluate(context, _to_optional_text)
 
-    def _evaluate(self, context: Context, convert: Callable[[Any, Context], _T]) -> _T:
+    def _evaluate[T](self, context: Context, convert: Callable[[Any, Context], T]) -> T:
         if self.error:
             raise EvaluationError(self.error)
         try:

@@ -123,7 +123,7 @@ def read_object_type(stored_type: str) -> ObjectType:
     tokens = ["", *reversed(_TOKEN.findall(stored_type.removeprefix(OBJECT)))]
     try:
         found = _read(tokens, 0)
-    except (ValueError, IndexError, msgspec.DecodeError):
+    except ValueError, IndexError, msgspec.DecodeError:
         return ANY
     return found if tokens == [""] else ANY
 

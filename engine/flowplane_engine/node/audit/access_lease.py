@@ -167,7 +167,7 @@ class AccessLease:
         question = msgspec.msgpack.encode({"fingerprint": self._revocations.fingerprint})
         try:
             answer = msgspec.msgpack.decode(await call(question, LEASE_SECONDS), type=_Answer)
-        except (NotLeader, Unavailable):
+        except NotLeader, Unavailable:
             return None
         except msgspec.MsgspecError:
             # A node before 1.9.0 only acknowledges. It sends its revocations by itself.

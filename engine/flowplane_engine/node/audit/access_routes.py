@@ -75,7 +75,7 @@ class AccessRoutes:
         try:
             with self.revoking():
                 self._revocations.merge(content)
-        except (msgspec.MsgspecError, UnicodeError):
+        except msgspec.MsgspecError, UnicodeError:
             logger.error("revocations_unreadable")
 
     async def _revoke(self, query: Query) -> HttpResponse:

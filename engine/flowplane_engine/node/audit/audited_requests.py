@@ -57,5 +57,5 @@ def is_dry_run(route: Declaration, body: bytes) -> bool:
         return False
     try:
         return msgspec.json.decode(body.removeprefix(codecs.BOM_UTF8), type=_Preview, strict=False).dry_run
-    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeError, RecursionError:
         return False

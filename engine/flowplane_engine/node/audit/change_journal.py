@@ -88,7 +88,7 @@ class ChangeJournal:
         for file in self._folder.glob("*.json"):
             try:
                 self._ended[file.stem] = msgspec.json.decode(file.read_bytes(), type=Entry)
-            except (OSError, msgspec.MsgspecError, UnicodeError):
+            except OSError, msgspec.MsgspecError, UnicodeError:
                 logger.error("unaudited_change_unreadable")
 
     def watch(

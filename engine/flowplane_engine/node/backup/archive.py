@@ -226,7 +226,7 @@ class Archive:
         if chains and (self._folder / MANIFEST).exists():
             present = _list_chains(Manifest.read(self._folder).list_needed(self._cell))
             with suppress(TransferFailed):
-                if len(present) == len(chains) and all(map(self._is_start_of, present, chains)):
+                if len(present) == len(chains) and all(map(self._is_start_of, present, chains, strict=True)):
                     return {chain.chain: chain for chain in present}
         for file in self._folder.iterdir():
             file.unlink()

@@ -112,7 +112,7 @@ class Archiver:
         try:
             ends = await self._node.find_each_end()
             changed_at = await self._cell.find_unwritten_change()
-        except (LogUnavailable, RequestFailed):
+        except LogUnavailable, RequestFailed:
             return None
         # An older change of the settings or events is in another node's restore point.
         if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):

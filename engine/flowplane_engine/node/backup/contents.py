@@ -184,7 +184,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
             if msgspec.json.decode(content, type=_AnyManifest).format > BACKUP_FORMAT:
                 raise TransferFailed(Reason.NEWER_FORMAT)
             return msgspec.json.decode(content, type=cls)
-        except (msgspec.MsgspecError, UnicodeError):
+        except msgspec.MsgspecError, UnicodeError:
             raise TransferFailed(Reason.BACKUP_DAMAGED) from None
 
     def encode(self) -> bytes:

@@ -48,7 +48,7 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher, earlier_kind: 
                         entries[entry.key] = entry
     except FileNotFoundError:
         return []
-    except (msgspec.MsgspecError, UnicodeError):
+    except msgspec.MsgspecError, UnicodeError:
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     return [decrypt_entry(cipher, entry) for entry in entries.values() if entry.value]
 

@@ -36,7 +36,7 @@ class StoreIdentity(providers.Provider):
             return self._provider.retrieve()
         except urllib3.exceptions.HTTPError:
             raise TransferFailed(Reason.STORE_UNREACHABLE) from None
-        except (ValueError, KeyError, OSError, ParseError, configparser.Error):
+        except ValueError, KeyError, OSError, ParseError, configparser.Error:
             raise TransferFailed(Reason.STORE_REFUSED) from None
 
 

@@ -370,7 +370,7 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
             replays[partition] = pagings[partition].start_from(snapshot)
             batches[partition] = select_batches(folder, manifest, partition, limits[partition])
         replay_together(replays, batches)
-    except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
+    except SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError:
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     if not whole.cells:
         _settle_growth(replays, pagings)

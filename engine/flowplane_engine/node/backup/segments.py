@@ -51,7 +51,7 @@ def unpack(path: Path, folder: Path, names: Collection[str], max_bytes: int) -> 
                     raise TransferFailed(Reason.BACKUP_DAMAGED)
                 with (folder / member.name).open("ab") as file:
                     shutil.copyfileobj(content, file)
-    except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError):
+    except tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError:
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     return size
 

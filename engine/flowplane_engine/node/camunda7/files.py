@@ -51,7 +51,7 @@ async def store_files(
                 # Clients may break the lines, use the alphabet for URLs, and leave the padding out.
                 letters = "".join(text.split()).rstrip("=")
                 content = base64.b64decode(letters + "=" * (-len(letters) % 4), b"-_", validate=True)
-            except (ValueError, msgspec.DecodeError):
+            except ValueError, msgspec.DecodeError:
                 raise Refused(f"The variable {name[:100]!r} is a File, so its value must be Base64.") from None
             stored[name] = await upload_file(commands, name, memoryview(content), variable.value_info or {}, uploads)
     return stored

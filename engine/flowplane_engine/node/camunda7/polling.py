@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 from msgspec.structs import replace
@@ -53,7 +53,6 @@ _CALLS_AT_ONCE: Final = 4
 _Rank: TypeAlias = tuple[int, ...]
 # By partition and topic.
 _Heads: TypeAlias = dict[int, dict[str, QueueHead]]
-_Result = TypeVar("_Result")
 
 _decode_heads = msgspec.msgpack.Decoder(dict[str, QueueHead]).decode
 _decode_tasks = msgspec.msgpack.Decoder(list[LockedTask]).decode
@@ -231,13 +230,13 @@ class Poll:
         for task in tasks:
             self._release(task)
 
-    async def _run_on(
+    async def _run_on[Result](
         self,
         partition: int,
         command: Fetch | ReadQueues,
-        decode: Callable[[bytes], _Result],
-        release: Callable[[_Result], None],
-    ) -> _Result:
+        decode: Callable[[bytes], Result],
+        release: Callable[[Result], None],
+    ) -> Result:
         """`release` gets a result that arrives too late."""
         leader = self._node.find_any_leader(partition)
         if leader is None:
@@ -284,7 +283,7 @@ class Poll:
             await cluster.run(key, Report(ExternalWork(ExternalAction.UNLOCK, deadline=deadline)))
 
 
-async def _gather(calls: Mapping[int, Awaitable[_Result]], errors: list[BaseException]) -> dict[int, _Result]:
+async def _gather[Result](calls: Mapping[int, Awaitable[Result]], errors: list[BaseException]) -> dict[int, Result]:
     """Return the results of the calls that succeed. One cell's failure must not keep the others' tasks waiting."""
     results = {}
     for name, result in zip(calls, await asyncio.gather(*calls.values(), return_exceptions=True), strict=True):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import codecs
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
 from urllib.parse import quote
 
 import msgspec
@@ -43,9 +43,6 @@ if TYPE_CHECKING:
     from flowplane_engine.support.tasks import BackgroundTasks
 
 Variables: TypeAlias = dict[str, TypedValue]
-_Message = TypeVar("_Message")
-_Result = TypeVar("_Result")
-_Body = TypeVar("_Body", bound="Body")
 
 # Clients send the options that their users have not set with these values.
 _UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
@@ -123,7 +120,7 @@ class Cluster(History):
         """Run a command on the partition of a key. A start goes to any partition."""
         return dispatch.send(self.commands, Camunda7Call(key, command, variables)).convert(_read_content)
 
-    def find(self, key: int, command: Command, decode: Callable[[bytes], _Result]) -> Reply[_Result]:
+    def find[Result](self, key: int, command: Command, decode: Callable[[bytes], Result]) -> Reply[Result]:
         """Run a command that gives a `FoundValue`. `decode` reads the result of another node."""
         reply = dispatch.send(self.commands, Camunda7Call(key, command, NO_VARIABLES))
         return reply.convert(lambda found: found.read_value(decode))
@@ -150,7 +147,7 @@ class Camunda7Request:
             raise Refused(f"Nothing has the id {self.names[0][:100]!r}.", HTTPStatus.NOT_FOUND)
         return key
 
-    def read(self, kind: type[_Body]) -> _Body:
+    def read[Kind: Body](self, kind: type[Kind]) -> Kind:
         """Return the JSON body. Raises `Refused`."""
         return read_object(self.content, kind)
 
@@ -161,13 +158,15 @@ class Camunda7Request:
             variables = await store_files(self.cluster.commands, variables, self.uploads)
         return to_stored(variables)
 
-    def run_with_stored(self, run: Callable[..., Awaitable[_Result]], *groups: Variables) -> Awaitable[_Result]:
+    def run_with_stored[Result](self, run: Callable[..., Awaitable[Result]], *groups: Variables) -> Awaitable[Result]:
         """Call `run` with each group of variables as it is stored. Only a file among them has to be waited for."""
         if any(is_file(variable) for group in groups for variable in group.values()):
             return self._store_and_run(run, groups)
         return run(*map(to_stored, groups))
 
-    async def _store_and_run(self, run: Callable[..., Awaitable[_Result]], groups: tuple[Variables, ...]) -> _Result:
+    async def _store_and_run[Result](
+        self, run: Callable[..., Awaitable[Result]], groups: tuple[Variables, ...]
+    ) -> Result:
         return await run(*[await self.store(group) for group in groups])
 
     def read_flag(self, name: str, *, default: bool = False) -> bool:
@@ -183,11 +182,11 @@ class Camunda7Request:
             if self.read_flag(name):
                 raise Refused(f"This engine cannot follow {name}=true. Nothing was changed.")
 
-    def call(self, command: GatewayCommand[_Message, _Result], message: _Message) -> Reply[_Result]:
+    def call[Message, Result](self, command: GatewayCommand[Message, Result], message: Message) -> Reply[Result]:
         """Begin a command, and return its reply."""
         return self.cluster.commands.run(command, message)
 
-    def call_for_no_content(self, command: GatewayCommand[_Message, Any], message: _Message) -> Reply[None]:
+    def call_for_no_content[Message](self, command: GatewayCommand[Message, Any], message: Message) -> Reply[None]:
         """Begin a command whose success is all that the client learns."""
         return self.cluster.commands.run(command, message).convert(drop_result)
 
@@ -204,7 +203,7 @@ def to_stored(variables: Variables) -> bytes:
     return read_variables(store_variables(variables).decode())
 
 
-def read_object(content: bytes, kind: type[_Body]) -> _Body:
+def read_object[Kind: Body](content: bytes, kind: type[Kind]) -> Kind:
     """Return a JSON object as this kind. A member that is null counts as missing. Raises `Refused`."""
     try:
         # Raw values are not checked for their encoding, so the bytes become a text first.

@@ -67,7 +67,7 @@ async def _ask_for_report(address: Address, tls: ssl.SSLContext) -> NodeReport |
                 return await read_report(reader)
             finally:
                 writer.transport.abort()
-    except (OSError, EOFError):
+    except OSError, EOFError:
         return None
 
 

@@ -121,7 +121,7 @@ class OtherCells:
         try:
             async with asyncio.timeout(seconds):
                 response = await link.channel.request(_encode((topic, content)), may_withdraw=may_withdraw)
-        except (ChannelClosed, TimeoutError):
+        except ChannelClosed, TimeoutError:
             raise Unavailable(_UNKNOWN_OUTCOME) from None
         if response == _NOT_DONE:
             raise NotLeader

@@ -67,7 +67,7 @@ class PeerCalls:
             async with timeout:
                 request = _encode(_Envelope(self._token, number, topic, content))
                 response = await client.exchange(_subject_of(peer), request, seconds)
-        except (RequestFailed, TimeoutError):
+        except RequestFailed, TimeoutError:
             raise Unavailable("The partition's leader did not respond. The call may have taken effect.") from None
         except asyncio.CancelledError:
             self._outbox.put_nowait((_subject_of(peer), _encode(_Envelope(self._token, number))))

@@ -272,7 +272,7 @@ class ClusterReplica(Replica):
         self._should_lead = False
         try:
             await self.log.append_once(*self._writer.split(self.state.now, []))
-        except (AnotherWriter, RequestFailed):
+        except AnotherWriter, RequestFailed:
             # If it was written after all, this node reads it like any other record.
             return False
         self._note_writer(self._writer.id)

@@ -33,7 +33,7 @@ async def salvage_logs(
             continue
         try:
             await replicas[partition].kept.salvage(leadership.highest_position(partition), replicas)
-        except (LogUnavailable, OSError):
+        except LogUnavailable, OSError:
             return NOT_READY
         salvaged.append(partition)
     if better is not None:

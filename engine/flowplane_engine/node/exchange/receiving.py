@@ -74,7 +74,7 @@ class ShipmentReceiver:
     async def _fetch_from(self, sender: int) -> bool:
         try:
             await self._cells.ask_leader(sender, FLUSH_TOPIC, encode((sender, self._replica.id)), _CATCH_UP_SECONDS)
-        except (NotLeader, Unavailable):
+        except NotLeader, Unavailable:
             return False
         return True
 

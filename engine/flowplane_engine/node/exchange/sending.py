@@ -139,7 +139,7 @@ class OutboxSender:
             shipping.has_news.clear()
             try:
                 is_last = await self._ship(receiver)
-            except (NotLeader, Unavailable, Overloaded, CommandFailed, PagesFailed):
+            except NotLeader, Unavailable, Overloaded, CommandFailed, PagesFailed:
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, _MAX_PAUSE_SECONDS)
                 continue

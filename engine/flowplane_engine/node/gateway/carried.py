@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import reduce
 from inspect import iscoroutinefunction
 from operator import or_
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from flowplane_engine.node.gateway.declaration import Command
 from flowplane_engine.node.gateway.own_protocol import Found
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.partition import Partition
 
-_Call = TypeVar("_Call")
-_Carried = TypeVar("_Carried")
 _Result: TypeAlias = Found | Awaitable[Found]
 
 
@@ -49,16 +47,16 @@ class Carried:
 CARRIED: Final[dict[type, Carried]] = {}
 
 
-def carried(
-    command_type: type[_Carried],
+def carried[Value, Call](
+    command_type: type[Value],
     *,
-    by: Command[_Call, Found] | Callable[[_Carried], Command[_Call, Found]],
-    kind: Callable[[_Call], Hashable] | None = None,
-    admits_limited: Callable[[State, _Call, Collection[str]], bool] | None = None,
-) -> Callable[[Callable[[Partition, _Call, _Carried], _Result]], Carried]:
+    by: Command[Call, Found] | Callable[[Value], Command[Call, Found]],
+    kind: Callable[[Call], Hashable] | None = None,
+    admits_limited: Callable[[State, Call, Collection[str]], bool] | None = None,
+) -> Callable[[Callable[[Partition, Call, Value], _Result]], Carried]:
     """Declare a command beside its handler."""
 
-    def declare(handler: Callable[[Partition, _Call, _Carried], _Result]) -> Carried:
+    def declare(handler: Callable[[Partition, Call, Value], _Result]) -> Carried:
         declared = Carried(handler, by, iscoroutinefunction(handler), kind, admits_limited)
         if CARRIED.setdefault(command_type, declared) is not declared:
             raise ValueError(f"The command {command_type.__name__} is declared twice.")

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypedDict, Unpack
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Hashable
@@ -25,9 +25,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
     from flowplane_engine.protocol.requests import Scope
     from flowplane_engine.support.replies import Reply
-
-Request = TypeVar("Request")
-Response = TypeVar("Response")
 
 
 class Timing(Enum):
@@ -44,12 +41,14 @@ class Partitions(Protocol):
 
     node: Node
 
-    async def call_at(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
+    async def call_at[Request, Response](
+        self, partition: int, command: Command[Request, Response], request: Request
+    ) -> Response:
         """Return the response of a partition's leader."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Command(Generic[Request, Response]):
+class Command[Request, Response]:
     """What a partition's leader does for a client, another node or the view.
 
     Attributes:
@@ -100,7 +99,7 @@ class _Options(TypedDict, total=False):
 DECLARED: Final[dict[str, Command[Any, Any]]] = {}
 
 
-def command(
+def command[Request, Response](
     name: str, request_type: type[Request], response_type: type[Response], *, home: Home, **options: Unpack[_Options]
 ) -> Callable[[Callable[[Partition, Request], Response | Reply[Response]]], Command[Request, Response]]:
     """Declare a command whose handler runs at once. If it returns a reply, that reply must wait for the disk."""
@@ -115,7 +114,7 @@ def _always_waits(_request: object) -> bool:
     return True
 
 
-def waiting_command(
+def waiting_command[Request, Response](
     name: str,
     request_type: type[Request],
     response_type: type[Response],
@@ -137,7 +136,7 @@ def always(_node: Node, _request: object) -> bool:
     return True
 
 
-def _add(declared: Command[Request, Response]) -> Command[Request, Response]:
+def _add[Request, Response](declared: Command[Request, Response]) -> Command[Request, Response]:
     if DECLARED.setdefault(declared.name, declared) is not declared:
         raise ValueError(f"The command {declared.name} is declared twice.")
     return declared

@@ -102,7 +102,7 @@ def normalize_json(content: bytes) -> str:
 def _read_json(operand: Any) -> str:
     try:
         return normalize_json(read_text(operand).encode())
-    except (ValueError, EvaluationError, msgspec.DecodeError):
+    except ValueError, EvaluationError, msgspec.DecodeError:
         raise ValueError(JSON_OPERAND) from None
 
 

@@ -90,7 +90,7 @@ class MissedChanges:
             return None
         try:
             content = await cells.ask_leader(partition, _TOPIC, msgspec.msgpack.encode(partition), _RESPONSE_SECONDS)
-        except (NotLeader, Unavailable):
+        except NotLeader, Unavailable:
             return None
         return msgspec.msgpack.decode(content, type=Inventory)
 

@@ -6,7 +6,7 @@ Nodes of neighbouring releases exchange them, so a new field has a default.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 import msgspec
 
@@ -23,8 +23,6 @@ from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.search import Search
 from flowplane_engine.protocol.migrations import CheckedInstance
 from flowplane_engine.protocol.variable_changes import ChangePreview, VariableChange
-
-_Value = TypeVar("_Value")
 
 
 class OwnMessage(msgspec.Struct):
@@ -69,7 +67,7 @@ class Found(OwnMessage):
 
     content: bytes
 
-    def read_value(self, decode: Callable[[bytes], _Value]) -> _Value:
+    def read_value[Value](self, decode: Callable[[bytes], Value]) -> Value:
         """Return the result of a command that gives a `FoundValue`. `decode` reads one that another node has sent."""
         return decode(self.content)
 
@@ -84,9 +82,9 @@ class FoundValue(Found):
         """Hold a value that no later command changes."""
         return cls(b"", value)
 
-    def read_value(self, decode: Callable[[bytes], _Value]) -> _Value:
+    def read_value[Value](self, decode: Callable[[bytes], Value]) -> Value:
         """See `Found`."""
-        return cast("_Value", self.value)
+        return cast("Value", self.value)
 
     def SerializeToString(self) -> bytes:  # noqa: N802
         """Return a `Found` with the value as MessagePack."""

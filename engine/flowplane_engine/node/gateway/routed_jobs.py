@@ -126,7 +126,7 @@ class RoutedJobs:
                 until - time.monotonic(),
                 is_own=leader == self._node.layout.cluster_node_id,
             )
-        except (NotLeader, Unavailable):
+        except NotLeader, Unavailable:
             return []
         except Refused as error:
             if error.rpc_status is RpcStatus.UNAVAILABLE:
@@ -138,7 +138,7 @@ class RoutedJobs:
     def _releasing_unsent(self, jobs: Iterable[ActivatedJob]) -> Iterator[None]:
         try:
             yield
-        except (GeneratorExit, asyncio.CancelledError):
+        except GeneratorExit, asyncio.CancelledError:
             self._release(jobs)
             raise
 

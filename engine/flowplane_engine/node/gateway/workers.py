@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import aclosing
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.gateway.limited_callers import refuse_job_types
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS, to_rpc_error
@@ -12,15 +12,13 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable
     from contextlib import AbstractContextManager
 
-_Jobs = TypeVar("_Jobs")
 
-
-async def serve_worker(
-    take: Callable[[Any], AsyncGenerator[_Jobs]],
+async def serve_worker[Jobs](
+    take: Callable[[Any], AsyncGenerator[Jobs]],
     request: Any,
     note_worker: Callable[[Iterable[str], str], AbstractContextManager[None]],
     yield_to_view: Callable[[Any, Collection[str]], Awaitable[None]] | None,
-) -> AsyncGenerator[_Jobs]:
+) -> AsyncGenerator[Jobs]:
     """Yield the responses that `take` gives for a request. Raises `Refused`."""
     try:
         with note_worker([request.type], request.worker):
@@ -34,9 +32,9 @@ async def serve_worker(
         raise to_rpc_error(error) from None
 
 
-async def serve_limited_worker(
-    responses: AsyncGenerator[_Jobs], find_job_types: Callable[[], Awaitable[Collection[str]]], job_type: str
-) -> AsyncGenerator[_Jobs]:
+async def serve_limited_worker[Jobs](
+    responses: AsyncGenerator[Jobs], find_job_types: Callable[[], Awaitable[Collection[str]]], job_type: str
+) -> AsyncGenerator[Jobs]:
     """Yield responses only while the worker's list has the job type. Closing them releases what was not sent."""
     async with aclosing(responses):
         await _require_listed(find_job_types, job_type)

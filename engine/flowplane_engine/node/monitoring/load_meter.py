@@ -100,7 +100,7 @@ class LoadMeter:
                 for _ in range(_SAMPLES_BETWEEN_SAVES):
                     await self._node.pause_checks(SAMPLE_SECONDS)
                     totals = self._read_totals()
-                    self._add_sample(_Totals(*map(sub, totals, before)))
+                    self._add_sample(_Totals(*map(sub, totals, before, strict=True)))
                     before = totals
                 await asyncio.to_thread(self._save, msgspec.json.encode(_Saved(self.load, self._job_waits)))
         finally:

@@ -10,7 +10,7 @@ import time
 from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
 from math import inf
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE
@@ -22,8 +22,6 @@ from flowplane_engine.node.partitions.job_streams import stream_jobs
 from flowplane_engine.node.partitions.stream_pace import KeyAges
 from flowplane_engine.node.partitions.stream_watch import StreamWatch
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES, HandedJob, JobRequest, Waiter, Waiters
-
-T = TypeVar("T")
 
 # The response overhead per job, beyond its description.
 FRAMING_BYTES = 5
@@ -52,7 +50,7 @@ class Host(Protocol):
     def check_capacity(self) -> None:
         """Raise `Overloaded` when nothing can be written."""
 
-    def execute(self, command: Callable[..., T], *args: Any) -> T:
+    def execute[T](self, command: Callable[..., T], *args: Any) -> T:
         """Run a command now. Its events join the open batch."""
 
     def report_failure(self, error: Exception, command: str) -> None:
@@ -86,7 +84,7 @@ class JobDispatcher:
         """Count the workers that wait for this partition alone."""
         return len(self.own.list_all())
 
-    async def poll(self, request: JobRequest[T]) -> list[T]:
+    async def poll[T](self, request: JobRequest[T]) -> list[T]:
         """Activate jobs, and wait for a first one as long as the request says.
 
         Raises:
@@ -105,7 +103,7 @@ class JobDispatcher:
             self._host.request_commit()
         return await self.own.poll(waiter)
 
-    def stream(self, request: JobRequest[T]) -> AsyncGenerator[T]:
+    def stream[T](self, request: JobRequest[T]) -> AsyncGenerator[T]:
         """See `stream_jobs`. Raises `Unavailable` when this node does not lead the partition, or no longer."""
         self._host.check_leading()
         watch = StreamWatch(request.type, request.limit, lambda: [self._host.engine.state], self._host.read_ms)

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Hashable
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.savepoints import count_events
@@ -48,8 +48,6 @@ from flowplane_engine.node.partitions.time_sharing import TURN_SECONDS, TimeShar
 from flowplane_engine.support.durations import Stopwatch
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.replies import Reply
-
-T = TypeVar("T")
 
 logger = logging.getLogger(__name__)
 
@@ -205,7 +203,7 @@ class Partition:
             if self._is_replicated and not self.accepts_commands:
                 raise NotLeader
 
-    def run(self, work: Callable[[], T | Reply[T]]) -> Reply[T]:
+    def run[T](self, work: Callable[[], T | Reply[T]]) -> Reply[T]:
         """Let a function read the state and `begin` commands now, and hold its outcome until all that is on disk.
 
         The function is called again if its command has come too early. If it returns a reply, that is not held.
@@ -221,7 +219,7 @@ class Partition:
         except CommandTooEarly as rejection:
             return Reply(self._repeat(work, rejection))
 
-    def _run_once(self, work: Callable[[], T | Reply[T]]) -> Reply[T]:
+    def _run_once[T](self, work: Callable[[], T | Reply[T]]) -> Reply[T]:
         self.check_leading()
         own = OwnRequests(self.engine)
         try:
@@ -239,7 +237,7 @@ class Partition:
             return result
         return self.hold(result, own.find_last_numbers())
 
-    def hold(self, result: T, sent: LastNumbers) -> Reply[T]:
+    def hold[T](self, result: T, sent: LastNumbers) -> Reply[T]:
         """Hold a result until the disk has all, and then a short time until some requests have taken effect.
 
         The client's next command may depend on those requests, such as a message on a subscription.
@@ -249,11 +247,11 @@ class Partition:
             return Reply(written, result)
         return Reply(_wait_in_turn(written, partial(self.wait_for_delivery, sent)), result)
 
-    def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> Reply[T]:
+    def submit[T](self, command: Callable[..., T], *args: Any, **kwargs: Any) -> Reply[T]:
         """Run one command of `engine` now, as `run` does. The arguments are those of `begin`."""
         return self.run(partial(self.begin, command, *args, **kwargs))
 
-    async def _repeat(self, work: Callable[[], T | Reply[T]], rejection: CommandTooEarly) -> T:
+    async def _repeat[T](self, work: Callable[[], T | Reply[T]], rejection: CommandTooEarly) -> T:
         """Try a command again, because few workers would. Their jobs would then be done twice."""
         engine = self.engine
         for seconds in _REPEAT_AFTER_SECONDS:
@@ -268,7 +266,7 @@ class Partition:
         await self.wait_for_disk()
         raise rejection
 
-    def begin(self, command: Callable[..., T], *args: Any, is_finishing: bool = False, **kwargs: Any) -> T:
+    def begin[T](self, command: Callable[..., T], *args: Any, is_finishing: bool = False, **kwargs: Any) -> T:
         """Run a command, unless a limit refuses it. The caller must not tell its result before that is on disk.
 
         While disk or memory are short, only a command that `is_finishing` runs. Such a command stores nothing, or helps
@@ -312,7 +310,7 @@ class Partition:
             self.counts.refusals += 1
             raise Overloaded(FULL_OUTBOXES)
 
-    def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+    def execute[T](self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `run` if a client receives the result.
 
         A command that fails is rolled back. Where that is impossible, the state is read from the log again.

@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections import Counter
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.support.tasks import BackgroundTasks
@@ -17,7 +17,6 @@ from flowplane_engine.support.tasks import BackgroundTasks
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-T = TypeVar("T")
 
 PATIENCE_SECONDS: Final = 1.0
 # A poll that has jobs may use up this share of their lock to look for more.
@@ -38,7 +37,7 @@ class PollPatience:
         self._last_seconds: dict[int | None, float] = {}
         self._overdue: Counter[int | None] = Counter()
 
-    async def ask(
+    async def ask[T](
         self,
         node_id: int | None,
         call: Callable[[], Awaitable[T]],
@@ -75,7 +74,7 @@ class PollPatience:
             raise result
         return result
 
-    async def _measure(self, node_id: int | None, call: Callable[[], Awaitable[T]]) -> T | Exception:
+    async def _measure[T](self, node_id: int | None, call: Callable[[], Awaitable[T]]) -> T | Exception:
         began = time.monotonic()
         try:
             result = await call()
@@ -85,7 +84,7 @@ class PollPatience:
         return result
 
 
-async def _release_later(asking: asyncio.Task[T | Exception], release: Callable[[T], None]) -> None:
+async def _release_later[T](asking: asyncio.Task[T | Exception], release: Callable[[T], None]) -> None:
     result = await asking
     if not isinstance(result, Exception):
         release(result)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
 from flowplane_engine.node.errors import Unavailable
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.replica import Replica
     from flowplane_engine.node.partitions.waiters import HandedJob, JobRequest
 
-T = TypeVar("T")
 
 _RETRY_SECONDS: Final = 0.05
 # A leader's own workers get this long to come back for more. A job costs a third as much there.
@@ -67,7 +66,7 @@ class ReadyJobs:
             replica.partition.jobs.shared = self.waiters
             replica.listeners.append(self._notice_change)
 
-    async def poll(self, *requests: JobRequest[T]) -> list[T]:
+    async def poll[T](self, *requests: JobRequest[T]) -> list[T]:
         """Wait for jobs of any partition. Of several requests, which must differ in their types, only one is served."""
         for request in requests:
             self.note_poll(request.type)

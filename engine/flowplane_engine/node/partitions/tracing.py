@@ -54,7 +54,7 @@ class TracingSwitch:
     def _read(self) -> Tracing | None:
         try:
             tracing: Tracing | None = msgspec.json.decode(self._file.read_bytes(), type=Tracing | None)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             # The view will send the setting again.
             return None
         return tracing

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from flowplane_engine.node.partitions.backpressure import MAX_YIELD_SECONDS
 
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.stream_pace import StreamPace
     from flowplane_engine.node.partitions.stream_watch import StreamWatch
 
-T = TypeVar("T")
 
 # Clients refuse a response above 4 MB. The rest is for what surrounds the jobs.
 MAX_RESPONSE_BYTES = 4 * 1024 * 1024 - 64 * 1024
@@ -41,7 +40,7 @@ class HandedJob:
         self.release = release
 
 
-class JobRequest(Generic[T]):
+class JobRequest[T]:
     """A worker's request for jobs.
 
     Attributes:

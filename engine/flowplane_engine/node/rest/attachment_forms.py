@@ -78,7 +78,7 @@ def _split_list(content: memoryview) -> list[bytes]:
     text = bytes(content[: _MAX_FILES * _MAX_METADATA_BYTES]).removeprefix(codecs.BOM_UTF8)
     try:
         return list(map(bytes, msgspec.json.decode(text, type=list[msgspec.Raw])))
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return [text]
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import codecs
-from typing import Annotated, Final, TypeAlias, TypeVar
+from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
@@ -21,7 +21,6 @@ NO_KEY: Final = "0"
 _UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
 # For these members of Tasklist's v1 API, `false` is a demand. Ignoring it would do the opposite.
 _V1_FLAGS: Final = ("allowOverrideAssignment", "assigned")
-_Body = TypeVar("_Body", bound="Body")
 
 
 class Part(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
@@ -56,7 +55,7 @@ def to_stored_variables(variables: msgspec.Raw) -> bytes:
     return read_variables(bytes(variables).decode())
 
 
-def read_body(content: bytes, kind: type[_Body]) -> _Body:
+def read_body[Kind: Body](content: bytes, kind: type[Kind]) -> Kind:
     """Return a body of this kind; no content is an empty object. Raises `Refused`."""
     try:
         # Raw values are not checked for their encoding, so the bytes become a text first.

@@ -48,7 +48,7 @@ def read_value(text: str) -> bytes:
     """Return a JSON value as it is stored: without spaces, and within the limits of any variable. Raises `Refused`."""
     try:
         value = msgspec.json.format(text, indent=-1)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         raise Refused('The value is not valid JSON. Write a text in double quotes, such as "eu-west".') from None
     read_variables(f'{{"value":{value}}}')
     return value.encode()

@@ -6,7 +6,7 @@ A decoder for the whole object could neither leave out a null, nor say which val
 from __future__ import annotations
 
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 from msgspec.inspect import Type, type_info
@@ -16,7 +16,6 @@ from flowplane_engine.languages.variable_json import split
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_Object = TypeVar("_Object", bound=msgspec.Struct)
 
 _NULL: Final = msgspec.Raw(b"null")
 _PLACE: Final = " - at `$"
@@ -43,12 +42,12 @@ def list_members(kind: type[msgspec.Struct]) -> dict[str, Member]:
     return members
 
 
-def decode_members(
+def decode_members[Object: msgspec.Struct](
     text: str,
-    kind: type[_Object],
-    check_unknown: Callable[[type[_Object], str, bytes], None],
+    kind: type[Object],
+    check_unknown: Callable[[type[Object], str, bytes], None],
     convert: Callable[[bytes, Type], bytes] | None = None,
-) -> _Object:
+) -> Object:
     """Return an object of this kind. Raises `DecodeError`, `RecursionError`, and what `check_unknown` raises.
 
     Args:

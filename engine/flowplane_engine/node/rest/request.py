@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias
 from urllib.parse import quote, urlencode
 
 from flowplane_engine.node.rest.bodies import Body, read_body
@@ -24,9 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.declaration import Command
     from flowplane_engine.support.replies import Reply
 
-_Message = TypeVar("_Message")
-_Result = TypeVar("_Result")
-_Body = TypeVar("_Body", bound=Body)
 AskView: TypeAlias = Callable[[ClientRequest], Awaitable[Response]]
 
 
@@ -67,15 +64,15 @@ class RestRequest:
         """The body's media type."""
         return self.head.content_type
 
-    def read(self, kind: type[_Body]) -> _Body:
+    def read[Kind: Body](self, kind: type[Kind]) -> Kind:
         """Return the JSON body. Raises `Refused`."""
         return read_body(self.content, kind)
 
-    def call(self, command: Command[_Message, _Result], message: _Message) -> Reply[_Result]:
+    def call[Message, Result](self, command: Command[Message, Result], message: Message) -> Reply[Result]:
         """Begin a command, and return its reply."""
         return self.commands.run(command, message)
 
-    def call_for_no_content(self, command: Command[_Message, Any], message: _Message) -> Reply[None]:
+    def call_for_no_content[Message](self, command: Command[Message, Any], message: Message) -> Reply[None]:
         """Begin a command whose success is all that the client learns."""
         return self.commands.run(command, message).convert(drop_result)
 

@@ -6,7 +6,7 @@ import asyncio
 import re
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl
 
 import msgspec
@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.server.http import Responder
     from flowplane_engine.node.server.http_head import HttpHead
 
-_T = TypeVar("_T")
 
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Engine REST routes" lists the operations that it has, and those it lacks.'
 
@@ -166,7 +165,7 @@ def choose_commands(commands: Commands, route: Declaration, scopes: frozenset[st
     return commands
 
 
-def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:
+def check_access[T](head: HttpHead, authorize: Callable[[str], T] | None) -> T | None:
     """Return what `authorize` makes of a request's token, or raise `Refused`."""
     if authorize is not None:
         return authorize(head.authorization)

@@ -7,7 +7,7 @@ import secrets
 import time
 from collections import Counter, defaultdict
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -34,8 +34,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.imports.staging import Outcome, Tree
     from flowplane_engine.node.routes import import_schemas as schemas
     from flowplane_engine.node.routes.node_requests import GatewayRequest
-
-_T = TypeVar("_T")
 
 
 class ImportSteps:
@@ -193,11 +191,11 @@ class ImportSteps:
             raise _conflict("This import has ended, or has never begun.")
         return status
 
-    async def _spread(
+    async def _spread[T](
         self,
         status: ImportStatus,
-        named: Iterable[tuple[str, _T]],
-        make_command: Callable[[list[_T]], commands.Command],
+        named: Iterable[tuple[str, T]],
+        make_command: Callable[[list[T]], commands.Command],
     ) -> list[schemas.ImportOutcome]:
         """An id always leads to the same partition, which can thus tell a repeat."""
         shares = defaultdict(list)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -12,7 +12,6 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
 
-_Result = TypeVar("_Result")
 
 # Longer than any handler takes. The link to a silent cell ends much sooner.
 _SECONDS: Final = 60.0
@@ -28,9 +27,9 @@ def refuse_unreached(cell: int) -> Refused:
     return Refused(f"Cell {cell} does not answer, and nothing was done. Try again soon.", RpcStatus.UNAVAILABLE)
 
 
-async def ask_cell(
-    node: Node, cell: int, topic: str, question: object, kind: type[_Result], *, seconds: float = _SECONDS
-) -> _Result:
+async def ask_cell[Result](
+    node: Node, cell: int, topic: str, question: object, kind: type[Result], *, seconds: float = _SECONDS
+) -> Result:
     """Return what a node of the cell answers on a topic. Raises `Refused`."""
     try:
         content = await node.cells.ask_cell(cell, topic, msgspec.msgpack.encode(question), seconds)

@@ -50,7 +50,7 @@ class FieldDecoder:
         self.has_changed_table = False
         try:
             return self._read_fields()
-        except (HPACKError, IndexError):
+        except HPACKError, IndexError:
             raise ConnectionFault(ErrorCode.COMPRESSION_ERROR, "The headers cannot be decoded.") from None
 
     def _read_fields(self) -> list[tuple[bytes, bytes]]:

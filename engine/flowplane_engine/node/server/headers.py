@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, replace
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import quote
 
 from hpack.hpack import encode_integer
@@ -41,10 +41,6 @@ _MAX_TIMEOUT_SECONDS: Final = 365 * 86_400.0
 _PLAIN_IN_MESSAGE: Final = "".join(chr(code) for code in range(0x20, 0x7F) if chr(code) != "%")
 # Clients refuse trailers past 8 kB.
 _MAX_MESSAGE_LENGTH: Final = 4_096
-
-
-_Key = TypeVar("_Key")
-_Value = TypeVar("_Value")
 
 
 class MalformedHeadersError(Exception):
@@ -130,7 +126,7 @@ class HeaderReader:
         return replace(head, refusal=head.refusal or refusal), None
 
 
-def _remember(known: dict[_Key, _Value], key: _Key, value: _Value) -> None:
+def _remember[Key, Value](known: dict[Key, Value], key: Key, value: Value) -> None:
     if len(known) >= _CACHE_SIZE:
         known.clear()
     known[key] = value

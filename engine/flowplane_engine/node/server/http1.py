@@ -269,7 +269,7 @@ class Http1Connection(asyncio.Protocol):
         self._handler = None
         try:
             self._send(fit_response(responder, self._budget, self._head, reply.finish(future)))
-        except (Exception, asyncio.CancelledError):  # noqa: BLE001 - a responder answers its own errors
+        except Exception, asyncio.CancelledError:  # noqa: BLE001 - a responder answers its own errors
             self._fail(Refused("The server has dropped the request.", HTTPStatus.INTERNAL_SERVER_ERROR))
         if self._is_lost:
             self._on_lost(self)

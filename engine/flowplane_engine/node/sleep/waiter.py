@@ -62,7 +62,7 @@ def _wait_for_memory(ledger_file: str, waking_file: str, no_room_file: str) -> N
             if time.monotonic() - began_at >= patience_seconds:
                 _rename_mark(waking_file, no_room_file)
             time.sleep(_RETRY_SECONDS)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
 
 
@@ -98,7 +98,7 @@ def _measure_machine_mib(clusters: list[bytes]) -> int:
 def _read_mib(file: str, label: bytes) -> int:
     try:
         return int(_read(file).partition(label)[2].split()[0]) // 1024
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
 
 

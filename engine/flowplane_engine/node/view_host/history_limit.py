@@ -37,6 +37,6 @@ class HistoryLimit:
             return min(int(self._file.read_bytes()), MAX_BYTES)
         except FileNotFoundError:
             return 0
-        except (OSError, ValueError):
+        except OSError, ValueError:
             logger.warning("history_limit_unreadable")
             return 0

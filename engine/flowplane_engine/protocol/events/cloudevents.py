@@ -124,7 +124,7 @@ def _read_structured(content: bytes, now: int) -> Event:
         raise _Fault("has both data and data_base64. Send one of them.")
     try:
         data = base64.b64decode("".join(encoded.split()), validate=True)
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         raise _Fault("has a data_base64 that is not Base64.") from None
     # SDKs encode whatever they are given as bytes, and monitors look for business keys in `data`.
     del members["data_base64"]
@@ -188,7 +188,7 @@ def _read_time(text: Any, now: int) -> int:
         return now
     try:
         parsed = datetime.fromisoformat(_LEAP_SECOND.sub(":59", text.strip().upper()))
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         raise _Fault("has a time that is not valid. Write it as in 2026-03-01T09:30:00Z.") from None
     if parsed.tzinfo is None:
         raise _Fault("has a time without a zone. Add Z for UTC, or an offset such as +02:00.")

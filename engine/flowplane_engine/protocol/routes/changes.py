@@ -5,14 +5,12 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Iterable
-from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args
+from typing import Annotated, Any, Final, Self, TypeAlias, get_args
 
 import msgspec
 
 from flowplane_engine.protocol.routes.declaration import Since
 from flowplane_engine.protocol.types import Input, Json, about, list_public_fields
-
-_Struct = TypeVar("_Struct", bound=msgspec.Struct)
 
 FIRST_CHANGES: Final = Since("1.7.0", "cannot read, change or pause a single setting")
 Paused: TypeAlias = Annotated[bool, about("True pauses it, and false resumes it.")]
@@ -67,7 +65,7 @@ def make_change(name: str, *kinds: type[msgspec.Struct], **others: Any) -> Any:
     return msgspec.defstruct(name, fields, bases=(Input,), namespace={"__doc__": description})
 
 
-def merge(setting: _Struct, given: Json) -> _Struct:
+def merge[Struct: msgspec.Struct](setting: Struct, given: Json) -> Struct:
     """Return a setting with the given members. Raises `ValueError`."""
     members = msgspec.structs.asdict(setting)
     for name, value in given.items():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import unquote
 
 from flowplane_engine.protocol.routes.declaration import Declaration
@@ -13,15 +13,14 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.routes.dialects import Dialect
 
-_Route = TypeVar("_Route", bound=Declaration)
 
 KEY_PATTERN: Final = re.compile(r"-?[0-9]{1,19}")
 
 
-class Match(NamedTuple, Generic[_Route]):
+class Match[Route: Declaration](NamedTuple):
     """A route that fits a path. `keys` are the path's `{key}` segments, and `names` its other variable segments."""
 
-    route: _Route
+    route: Route
     keys: tuple[str, ...]
     names: tuple[str, ...]
 
@@ -31,22 +30,22 @@ class Match(NamedTuple, Generic[_Route]):
         return "".join(self.names)
 
 
-class RouteTable(Generic[_Route]):
+class RouteTable[Route: Declaration]:
     """The routes of one dialect. A fixed segment goes before a variable one, and a first segment is always fixed."""
 
-    def __init__(self, dialect: Dialect, routes: Iterable[_Route]) -> None:
+    def __init__(self, dialect: Dialect, routes: Iterable[Route]) -> None:
         """Take those of the routes that belong to the dialect. Raises `ValueError` if one is declared twice."""
         self.dialect = dialect
         self.routes = [route for route in routes if route.dialect is dialect]
         # By the first segment and the number of segments.
-        self._groups: dict[tuple[str, int], list[tuple[_Route, list[str]]]] = {}
+        self._groups: dict[tuple[str, int], list[tuple[Route, list[str]]]] = {}
         for route in sorted(self.routes, key=lambda route: route.path.count("{")):
             group = self._groups.setdefault(_choose_group(route.path), [])
             if any(other.method == route.method and other.path == route.path for other, _ in group):
                 raise ValueError(f"The route {route.method} {route.path} is declared twice.")
             group.append((route, route.path.split("/")))
 
-    def find(self, method: str, path: str) -> Match[_Route] | None:
+    def find(self, method: str, path: str) -> Match[Route] | None:
         """Return the route for a method and for a path from `Dialect.read_path`."""
         for route, segments in self._groups.get(_choose_group(path), ()):
             # Most routes of a group differ in their last segment.
@@ -71,7 +70,7 @@ def _choose_group(path: str) -> tuple[str, int]:
     return path.lstrip("/").partition("/")[0], path.count("/")
 
 
-def _match(route: _Route, segments: list[str], path: str) -> Match[_Route] | None:
+def _match[Route: Declaration](route: Route, segments: list[str], path: str) -> Match[Route] | None:
     keys = []
     names = []
     for segment, given in zip(segments, path.split("/"), strict=True):

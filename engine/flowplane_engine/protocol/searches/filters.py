@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -12,7 +12,6 @@ if TYPE_CHECKING:
 MAX_CONDITIONS: Final = 100
 # Clients send these as empty lists when they do not filter by them.
 _LISTS: Final = ("$or", "tags", "variables", "processInstanceVariables", "localVariables")
-_Compiled = TypeVar("_Compiled")
 
 
 class FilterGroups(NamedTuple):
@@ -44,9 +43,9 @@ def drop_unset(conditions: Mapping[str, Any], fields: Container[str]) -> dict[st
     return given
 
 
-def compile_group(
-    group: Mapping[str, Any], fields: Mapping[str, Callable[..., _Compiled]], *arguments: object
-) -> dict[str, _Compiled]:
+def compile_group[Compiled](
+    group: Mapping[str, Any], fields: Mapping[str, Callable[..., Compiled]], *arguments: object
+) -> dict[str, Compiled]:
     """Call an evaluator's function for each field, with the condition and the arguments. Raises `Refused`."""
     compiled = {}
     for name, condition in group.items():

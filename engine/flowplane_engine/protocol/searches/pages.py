@@ -73,7 +73,7 @@ def read_cursor(cursor: str, length: int) -> list[str | int | None]:
     """Return the position in a cursor, which must have this many values. Raises `Refused`."""
     try:
         position = _decode_position(base64.b64decode(cursor, validate=True))
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         raise Refused(WRONG_CURSOR) from None
     if len(position) != length:
         raise Refused(WRONG_CURSOR)

@@ -200,6 +200,6 @@ class Evaluator:
 def _read_stall(content: bytes | None, since: int) -> Any:
     try:
         return msgspec.json.decode(content or b"", type=dict[str, Any])
-    except (msgspec.MsgspecError, UnicodeError):
+    except msgspec.MsgspecError, UnicodeError:
         texts = "This alert cannot be read", "Its stored description is damaged.", "Look at the open problems."
         return Stall(Reason.UNREADABLE_DATA, *texts, 0, since).describe()

@@ -169,6 +169,6 @@ async def fetch_from_engine(node: NodeClient, wanted: ChangeFilter) -> ChangePag
 def _has_any(content: bytes, paths: Iterable[str]) -> bool:
     try:
         body = msgspec.json.decode(content.removeprefix(codecs.BOM_UTF8))
-    except (msgspec.MsgspecError, UnicodeError):
+    except msgspec.MsgspecError, UnicodeError:
         return False
     return any(has_member(body, path) for path in paths)

@@ -153,7 +153,7 @@ class ConnectorCatalogue:
             try:
                 async with asyncio.timeout(_ASKING_SECONDS):
                     content = await self._cells.call(cell, "POST /running-versions", list(versions))
-            except (Refused, TimeoutError):
+            except Refused, TimeoutError:
                 return False
             running = msgspec.json.decode(content, type=RunningVersions)
             for key, process_id, packed in running.files:

@@ -73,9 +73,9 @@ class InboundHooks:
             return InboundResponse(refusal.status, headers=_explain(refusal.status, hooks), detail=str(refusal))
         except Unusable as error:
             return InboundResponse(HTTPStatus.INTERNAL_SERVER_ERROR, detail=f"This webhook cannot be used. {error}")
-        except (EvaluationError, RecursionError):
+        except EvaluationError, RecursionError:
             return InboundResponse(HTTPStatus.BAD_REQUEST, detail="The request is nested too deeply.")
-        except (TimeoutError, RemoteFailed):
+        except TimeoutError, RemoteFailed:
             return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=_BUSY)
         except Exception as error:  # noqa: BLE001 - no caller may stop the view
             logger.error("inbound_request_failed reason=%s", describe_failure(error))

@@ -119,7 +119,7 @@ class ConnectorJob(ABC):
             return await self._work(client, node, self._check_headers())
         except Unusable as failure:
             return JobReport.fail(str(failure))
-        except (EvaluationError, RecursionError):
+        except EvaluationError, RecursionError:
             return JobReport.fail("The request or its response is nested too deeply, or has too large a number.")
         finally:
             job = self._job

@@ -174,7 +174,7 @@ def _redirect(request: OutgoingRequest, response: Response) -> OutgoingRequest:
     before = request.target
     try:
         target = read_target(urljoin(before.origin + before.path, response.headers[b"location"].decode()))
-    except (Unusable, ValueError):
+    except Unusable, ValueError:
         raise RestCallFailed("The server redirects to a URL that is not valid.") from None
     following = replace(request, target=target)
     becomes_read = request.method == "POST" or (response.status == HTTPStatus.SEE_OTHER and request.method != "HEAD")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import MISSING, dataclass, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 import msgspec
 
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
-
-_Record = TypeVar("_Record")
 
 # The `source` of a position whose copy has ended.
 COPIED: Final = 4
@@ -227,19 +225,19 @@ class Journal(ABC):
 
 
 @dataclass(slots=True)
-class Page(Generic[_Record]):
+class Page[Record]:
     """Records in the order in which they are sent, and the position after them."""
 
     position: Position
-    records: list[_Record]
+    records: list[Record]
     is_full: bool = False
 
 
-class Feed(ABC, Generic[_Record]):
+class Feed[Record](ABC):
     """Reads one export's records: from the tables what is older than its journal, and the rest from that."""
 
     journal: ClassVar[type[Journal]]
 
     @abstractmethod
-    def read(self, position: Position) -> Page[_Record]:
+    def read(self, position: Position) -> Page[Record]:
         """Return the next page. It may advance the position without having a record."""

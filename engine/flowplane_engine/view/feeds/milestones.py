@@ -62,5 +62,5 @@ class Milestones:
     def find_before(self, positions: Sequence[int]) -> Milestone | None:
         """Return the last one that is not ahead of these positions, which may lack added partitions."""
         padded = [*positions, *[0] * MAX_PARTITIONS]
-        earlier = (it for it in reversed(self._kept) if all(map(int.__le__, it.positions, padded)))
+        earlier = (it for it in reversed(self._kept) if all(map(int.__le__, it.positions, padded, strict=False)))
         return next(earlier, None) if positions else None

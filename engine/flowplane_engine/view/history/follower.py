@@ -472,6 +472,6 @@ def _read_snapshots(log: LogRange, first: int, last: int = 2**63) -> Iterator[tu
         if first <= position <= last:
             try:
                 state = read_snapshot(path, position).state
-            except (OSError, ValueError, SnapshotDamaged):
+            except OSError, ValueError, SnapshotDamaged:
                 continue
             yield position, state

@@ -6,7 +6,7 @@ import asyncio
 import zlib
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias
 from urllib.parse import quote
 
 import msgspec
@@ -17,7 +17,6 @@ from flowplane_engine.protocol.refusals import Refused
 if TYPE_CHECKING:
     from flowplane_engine.protocol.cells import CellMap
 
-_Result = TypeVar("_Result")
 SendToCell: TypeAlias = Callable[[AskCell], Awaitable[Response]]
 
 # A handler that has waited this long can still answer its own client.
@@ -102,9 +101,9 @@ class CellViews:
         contents = await asyncio.gather(*(self.call(cell, route, body, name, changes=changes) for cell in others))
         return dict(zip(others, contents, strict=True))
 
-    async def collect(
-        self, cells: Sequence[int], route: str, body: object, kind: type[_Result], seconds: float = _SECONDS
-    ) -> dict[int, _Result]:
+    async def collect[Result](
+        self, cells: Sequence[int], route: str, body: object, kind: type[Result], seconds: float = _SECONDS
+    ) -> dict[int, Result]:
         """Read an internal route in some cells, also if their views lag. The result lacks the cells that fail."""
         request = ClientRequest("GET", REST_TARGET, msgspec.json.encode(body), None, rest_route=route, may_lag=True)
         responses = await asyncio.gather(*(self.ask(cell, request, seconds) for cell in cells))

@@ -23,7 +23,7 @@ def clean_certificate(text: str) -> str:
     try:
         if cleaned:
             ssl.create_default_context(cadata=cleaned)
-    except (ssl.SSLError, TypeError, ValueError):
+    except ssl.SSLError, TypeError, ValueError:
         raise ValueError("The CA certificate must be PEM text, from BEGIN CERTIFICATE to END CERTIFICATE.") from None
     return cleaned
 

@@ -40,7 +40,7 @@ def clean_pair(certificate: str, key: str, password: str) -> tuple[str, str]:
     try:
         chain = x509.load_pem_x509_certificates("\n".join(find_pem(text, "CERTIFICATE")).encode())
         chain.sort(key=lambda it: it.public_key() != private.public_key())
-    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
+    except ValueError, UnsupportedAlgorithm, x509.InvalidVersion:
         raise ValueError("The client certificate must be PEM text, from BEGIN CERTIFICATE to its END.") from None
     if chain[0].public_key() != private.public_key():
         raise ValueError("The client key does not belong to the client certificate. Give the two that match.")
@@ -98,7 +98,7 @@ def _read_key(text: str, password: str) -> PrivateKeyTypes:
         if not _is_costly(keys[0]):
             return serialization.load_pem_private_key(keys[0].encode(), password.encode() if is_encrypted else None)
         problem = "Decrypting the client key takes too long. Give it with fewer rounds, or unencrypted."
-    except (ValueError, TypeError, UnsupportedAlgorithm, InternalError):
+    except ValueError, TypeError, UnsupportedAlgorithm, InternalError:
         problem = "The password does not open the client key." if is_encrypted else "The client key is not readable."
     raise ValueError(problem)
 

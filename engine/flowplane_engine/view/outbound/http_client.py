@@ -96,7 +96,7 @@ class HttpClient:
             raise RemoteFailed(f"The {noun} did not respond within {seconds:.0f} s.") from None
         except ssl.SSLCertVerificationError:
             raise RemoteFailed(f"The {noun}'s certificate is not trusted, expired, or for another host.") from None
-        except (OSError, h11.ProtocolError):
+        except OSError, h11.ProtocolError:
             raise RemoteFailed(
                 f"The {noun} closed the connection, or does not speak {target.scheme.upper()}."
             ) from None

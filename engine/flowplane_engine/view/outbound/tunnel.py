@@ -40,7 +40,7 @@ async def _read_status(reader: asyncio.StreamReader) -> int:
             head = await reader.readuntil(b"\r\n\r\n")
     except TimeoutError:
         raise ProxyFailed("The outbound proxy did not reach the server in time. Check its host and port.") from None
-    except (OSError, EOFError, asyncio.LimitOverrunError):
+    except OSError, EOFError, asyncio.LimitOverrunError:
         head = b""
     if found := re.match(rb"HTTP/1\.[01] ([0-9]{3})", head):
         return int(found[1])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, field
 from heapq import nlargest
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.view.history.definitions import Role
 from flowplane_engine.view.history.sums.histogram import Histogram, find_bucket, find_shortest
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.history.sums.periods import Month, Period
     from flowplane_engine.view.performance.tracker import ProcessSettings
 
-_Key = TypeVar("_Key")
 _RUNNING: Final = "FROM instances WHERE definition = ?1 AND state = 'active'"
 _RUNNING_BETWEEN: Final = f"""
 SELECT count(*), (SELECT min(started_at) {_RUNNING} AND started_at > ?3) {_RUNNING} AND started_at BETWEEN ?2 AND ?3"""
@@ -160,11 +159,11 @@ def _read_ages(database: sqlite3.Connection, definition: int, now: int) -> Histo
     return Histogram.of_buckets(counts)
 
 
-def _add(totals: dict[_Key, Any], key: _Key, value: Any) -> None:
+def _add[Key](totals: dict[Key, Any], key: Key, value: Any) -> None:
     totals[key] = totals[key] + value if key in totals else value
 
 
-def _merge(first: dict[_Key, Any], second: dict[_Key, Any]) -> dict[_Key, Any]:
+def _merge[Key](first: dict[Key, Any], second: dict[Key, Any]) -> dict[Key, Any]:
     merged = dict(first)
     for key, value in second.items():
         _add(merged, key, value)

@@ -100,7 +100,7 @@ class _Judge:
             return self._predict_for_any_uuids(recording)
         except Unknown as unknown:
             return Prediction("cannot_tell", message=str(unknown))
-        except (OutOfTime, MemoryError, sqlite3.Error):
+        except OutOfTime, MemoryError, sqlite3.Error:
             raise
         except OverBudget as excess:
             reason = f"The replay of this instance has stopped. {excess}"

@@ -8,16 +8,13 @@ import inspect
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, Final, Generic, TypeVar, get_type_hints, overload
+from typing import Any, Final, get_type_hints, overload
 
 import msgspec
 
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.queries.request import FeatureRequest, ViewRequest
-
-_Argument = TypeVar("_Argument")
-_Result = TypeVar("_Result")
 
 # The options of a route that only the view of another cell calls.
 BETWEEN_CELLS: Final[dict[str, Any]] = {
@@ -36,7 +33,7 @@ class _Invocation(msgspec.Struct):
     scopes: frozenset[str] | None
 
 
-class CellFunction(Generic[_Argument, _Result]):
+class CellFunction[Argument, Result]:
     """A function of a request and one argument. In the own cell it is just called, so one cell pays nothing for it.
 
     Each method raises `Refused` if the function does, or if a cell does not answer.
@@ -46,9 +43,9 @@ class CellFunction(Generic[_Argument, _Result]):
         self._function = function
         self._declared = declared
 
-    async def run_in(self, cell: int, request: ViewRequest, argument: _Argument) -> _Result:
+    async def run_in(self, cell: int, request: ViewRequest, argument: Argument) -> Result:
         """Return the result in one cell."""
-        result: _Result
+        result: Result
         if cell == request.view.cells.own:
             called = self._function(request, argument)
             result = await called if inspect.iscoroutine(called) else called
@@ -67,7 +64,7 @@ class CellFunction(Generic[_Argument, _Result]):
         result = msgspec.json.decode(content or b"null", type=self._types[-1])
         return result
 
-    async def run_in_each(self, request: ViewRequest, arguments: Mapping[int, _Argument]) -> dict[int, _Result]:
+    async def run_in_each(self, request: ViewRequest, arguments: Mapping[int, Argument]) -> dict[int, Result]:
         """Return the results in the cells that have an argument, in the order of the cells."""
         own = request.view.cells.own
         others = [cell for cell in arguments if cell != own]
@@ -78,7 +75,7 @@ class CellFunction(Generic[_Argument, _Result]):
             results[own] = await self.run_in(own, request, arguments[own])
         return {cell: results[cell] for cell in sorted(results)}
 
-    async def run_in_all(self, request: ViewRequest, argument: _Argument) -> dict[int, _Result]:
+    async def run_in_all(self, request: ViewRequest, argument: Argument) -> dict[int, Result]:
         """Return the results in all cells."""
         return await self.run_in_each(request, dict.fromkeys(request.view.cells.all, argument))
 
@@ -109,14 +106,14 @@ class CellRoute:
     may_lag: bool = False
 
     @overload
-    def __call__(
-        self, function: Callable[[FeatureRequest[Any], _Argument], Awaitable[_Result]]
-    ) -> CellFunction[_Argument, _Result]: ...
+    def __call__[Argument, Result](
+        self, function: Callable[[FeatureRequest[Any], Argument], Awaitable[Result]]
+    ) -> CellFunction[Argument, Result]: ...
 
     @overload
-    def __call__(
-        self, function: Callable[[FeatureRequest[Any], _Argument], _Result]
-    ) -> CellFunction[_Argument, _Result]: ...
+    def __call__[Result, Argument](
+        self, function: Callable[[FeatureRequest[Any], Argument], Result]
+    ) -> CellFunction[Argument, Result]: ...
 
     def __call__(self, function: Callable[..., Any]) -> CellFunction[Any, Any]:
         """The function's annotations are the types as which its argument and its result travel."""

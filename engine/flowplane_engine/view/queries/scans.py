@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
 from contextvars import Context
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.messages import MAX_READ_SECONDS
 from flowplane_engine.protocol.refusals import Refused
@@ -24,7 +24,6 @@ from flowplane_engine.view.history.tables.readers import find_file, open_reader,
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Hashable, Iterable, Iterator, Sequence
 
-_Result = TypeVar("_Result")
 
 # These are CPU times, so that a busy machine makes an answer slow, but not impossible.
 _TURN_SECONDS: Final = 0.025
@@ -90,9 +89,9 @@ class Scans:
         self._short_scans = FairLock()
         self._long_scans = FairLock()
 
-    async def run(
-        self, read: Callable[[sqlite3.Connection], _Result], kind: Hashable = "", seconds: float | None = None
-    ) -> _Result:
+    async def run[Result](
+        self, read: Callable[[sqlite3.Connection], Result], kind: Hashable = "", seconds: float | None = None
+    ) -> Result:
         """Return the result of a function that only reads, and that may be called again.
 
         Raises:
@@ -133,16 +132,18 @@ class Scans:
         async with self._long_scans.holding(None), self._short_scans.holding(None):
             yield
 
-    def call_back(self, read: Callable[[sqlite3.Connection], _Result]) -> _Result:
+    def call_back[Result](self, read: Callable[[sqlite3.Connection], Result]) -> Result:
         """From a scan, run a function in the view's own thread and with its connection."""
 
-        async def take_turn() -> _Result:
+        async def take_turn() -> Result:
             return self._read_in_turn(read)
 
         # The task must not inherit this thread's readers.
         return Context().run(asyncio.run_coroutine_threadsafe, take_turn(), self._loop).result(MAX_READ_SECONDS)
 
-    def _read_in_turn(self, read: Callable[[sqlite3.Connection], _Result], seconds: float | None = None) -> _Result:
+    def _read_in_turn[Result](
+        self, read: Callable[[sqlite3.Connection], Result], seconds: float | None = None
+    ) -> Result:
         with limiting_time(self._database, *self._list_others(), seconds=seconds):
             return read(self._database)
 
@@ -152,7 +153,7 @@ class Scans:
             with suppress(sqlite3.OperationalError):
                 database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
 
-    async def _scan_in_thread(self, read: Callable[[sqlite3.Connection], _Result], seconds: float) -> _Result:
+    async def _scan_in_thread[Result](self, read: Callable[[sqlite3.Connection], Result], seconds: float) -> Result:
         is_abandoned = threading.Event()
         readers = {}
         # Connections that stayed open would keep memory, and pages of erased data.
@@ -163,7 +164,7 @@ class Scans:
                     extend(readers[database])
             opened = opening.pop_all()
 
-        def scan() -> _Result:
+        def scan() -> Result:
             deadline = time.thread_time() + seconds
 
             def is_over() -> bool:

@@ -209,9 +209,9 @@ def pick_column(variables: dict[str, str], path: str) -> VariableColumn:
                 value = _decode_list(value)[member]
             else:
                 value = _decode_object(value)[member]
-    except (LookupError, msgspec.ValidationError):
+    except LookupError, msgspec.ValidationError:
         return {"name": path, "value": None, "is_cut_off": False}
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return {"name": path, "value": None, "is_cut_off": True}
     text = store_value(value)
     return {"name": path, "value": text[:_MAX_COLUMN_LENGTH], "is_cut_off": len(text) > _MAX_COLUMN_LENGTH}

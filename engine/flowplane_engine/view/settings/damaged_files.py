@@ -109,7 +109,7 @@ def find_damaged_files(data: Path) -> list[Stall]:
 def _read_damaged_names(report: Path) -> str:
     try:
         return report.read_text(encoding="ascii")
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return "view/view.db or events/events.db"
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -18,11 +18,10 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-_Entry = TypeVar("_Entry", bound=msgspec.Struct)
 _UNREADABLE: Final = (msgspec.MsgspecError, UnicodeError, RecursionError)
 
 
-class EntryFile(Generic[_Entry]):
+class EntryFile[Entry: msgspec.Struct]:
     """Reads entry by entry, and writes what it does not understand back as it was. A damaged file is set aside.
 
     Attributes:
@@ -30,10 +29,10 @@ class EntryFile(Generic[_Entry]):
     """
 
     def __init__(
-        self, file: Path, kind: type[_Entry], on_change: Callable[[Path], None], *, logged_as: str = ""
+        self, file: Path, kind: type[Entry], on_change: Callable[[Path], None], *, logged_as: str = ""
     ) -> None:
         """The log names the file, unless `logged_as` is given."""
-        self.entries: list[_Entry] = []
+        self.entries: list[Entry] = []
         self._file = file
         self._on_change = on_change
         self._logged_as = logged_as or file.stem
@@ -60,7 +59,7 @@ class EntryFile(Generic[_Entry]):
         if self._failure:
             raise OSError(self._failure.errno, self._failure.strerror)
 
-    def write(self, entries: Sequence[_Entry], *, keeps_unread: bool = True) -> None:
+    def write(self, entries: Sequence[Entry], *, keeps_unread: bool = True) -> None:
         """Replace the readable entries. Raises `OSError`, also if the file could not be opened."""
         self.check()
         if self._unread and not keeps_unread:
@@ -98,7 +97,7 @@ class EntryFile(Generic[_Entry]):
             logger.error("%s_set_aside reason=file_damaged", self._logged_as)
             return []
 
-    def _read(self, content: msgspec.Raw, kind: type[_Entry]) -> None:
+    def _read(self, content: msgspec.Raw, kind: type[Entry]) -> None:
         try:
             entry = msgspec.json.decode(content, type=kind)
         except _UNREADABLE:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.stalls.stall import Stall
 
-_Entry = TypeVar("_Entry", bound=msgspec.Struct)
 _read_id: Final = attrgetter("id")
 # An earlier release takes a kind that it does not know for damage, so each later kind has a file of its own.
 _FIRST_KINDS: Final = {Section.WEBHOOKS: "webhook", Section.EXPORTS: "search"}
@@ -31,22 +30,22 @@ _LATER: Final = "-later"
 _PAUSED: Final = "-paused"
 
 
-class Entries(Mapping[str, _Entry]):
+class Entries[Entry: msgspec.Struct](Mapping[str, Entry]):
     """The settings of one section, by their ids. A change that raises `OSError` leaves them as they were."""
 
     def __init__(
         self,
-        files: dict[tuple[type[_Entry], str], EntryFile[_Entry]],
-        watch: Callable[[str, _Entry | None, _Entry | None], AbstractContextManager[None]],
+        files: dict[tuple[type[Entry], str], EntryFile[Entry]],
+        watch: Callable[[str, Entry | None, Entry | None], AbstractContextManager[None]],
     ) -> None:
         """`files` are by the class of their entries, and by how their names end. See `SettingsStore.watch`."""
         self._watch = watch
         self._files = files
         self._written = {place: file.entries for place, file in files.items()}
         # After a crash during a move, an entry is in two files. The last one counts, so a pause holds.
-        self._entries: dict[str, _Entry] = {_read_id(it): it for file in files.values() for it in file.entries}
+        self._entries: dict[str, Entry] = {_read_id(it): it for file in files.values() for it in file.entries}
 
-    def __getitem__(self, entry_id: str) -> _Entry:
+    def __getitem__(self, entry_id: str) -> Entry:
         return self._entries[entry_id]
 
     def __iter__(self) -> Iterator[str]:
@@ -55,20 +54,20 @@ class Entries(Mapping[str, _Entry]):
     def __len__(self) -> int:
         return len(self._entries)
 
-    def is_complete(self, kind: type[_Entry] | None = None) -> bool:
+    def is_complete(self, kind: type[Entry] | None = None) -> bool:
         """Return whether no entry, or none of this kind, is missing. Otherwise data without an owner has to stay."""
         return all(file.is_complete for (it, _), file in self._files.items() if kind in (None, it))
 
-    def put(self, entry: _Entry) -> None:
+    def put(self, entry: Entry) -> None:
         """Add an entry, or replace that of the same id and kind."""
         self._change({**self._entries, _read_id(entry): entry}, first=_find_place(entry))
 
-    def put_all(self, entries: Iterable[_Entry]) -> None:
+    def put_all(self, entries: Iterable[Entry]) -> None:
         """Add or replace entries that are never paused, with one write."""
         if changed := {_read_id(it): it for it in entries}:
             self._change(self._entries | changed)
 
-    def exchange(self, ids: set[str], entry: _Entry) -> None:
+    def exchange(self, ids: set[str], entry: Entry) -> None:
         """Replace several entries that are never paused by one, with one write."""
         self._change({**{key: it for key, it in self.items() if key not in ids}, _read_id(entry): entry})
 
@@ -82,7 +81,7 @@ class Entries(Mapping[str, _Entry]):
         for file in self._files.values():
             file.check()
 
-    def _change(self, entries: dict[str, _Entry], first: object = None) -> None:
+    def _change(self, entries: dict[str, Entry], first: object = None) -> None:
         """An entry that moves is written to its new file `first`, so that no crash loses it."""
         places = sorted(self._files, key=lambda place: place != first)
         try:
@@ -97,14 +96,14 @@ class Entries(Mapping[str, _Entry]):
             raise
         self._entries = entries
 
-    def _write(self, entries: dict[str, _Entry], places: list[tuple[type[_Entry], str]]) -> None:
+    def _write(self, entries: dict[str, Entry], places: list[tuple[type[Entry], str]]) -> None:
         for place in places:
             if (wanted := [it for it in entries.values() if _find_place(it) == place]) != self._written[place]:
                 self._files[place].write(wanted)
                 self._written[place] = wanted
 
 
-def _find_place(entry: _Entry) -> tuple[type[_Entry], str]:
+def _find_place[Entry: msgspec.Struct](entry: Entry) -> tuple[type[Entry], str]:
     if not isinstance(entry, OutboundSetting):
         return type(entry), ""
     return type(entry), _PAUSED if entry.is_paused else _LATER if uses_later_members(entry) else ""
@@ -126,7 +125,9 @@ class SettingsStore:
         self._files: dict[Section, list[EntryFile[Any]]] = {}
         self._model_stalls: dict[tuple[str, str], list[Stall]] = {}
 
-    def open(self, section: Section, kinds: type[_Entry] | Mapping[str, type[_Entry]]) -> Entries[_Entry]:
+    def open[Entry: msgspec.Struct](
+        self, section: Section, kinds: type[Entry] | Mapping[str, type[Entry]]
+    ) -> Entries[Entry]:
         """Read a section whose entries have one class, or one for each kind."""
         first = _FIRST_KINDS.get(section, "")
         files = {}
@@ -138,7 +139,7 @@ class SettingsStore:
         self.opened[section] = Entries(files, partial(self.watch, section))
         return self.opened[section]
 
-    def open_unreplicated(self, name: str, kind: type[_Entry]) -> EntryFile[_Entry]:
+    def open_unreplicated[Entry: msgspec.Struct](self, name: str, kind: type[Entry]) -> EntryFile[Entry]:
         """Read entries that only this node has."""
         return EntryFile(self._data / name, kind, lambda _: None)
 
@@ -146,13 +147,17 @@ class SettingsStore:
         """Return the ids of a folder's models."""
         return sorted(it.stem for it in self._data.glob(f"{folder}/*.json"))
 
-    def read_model(self, model_id: str, kind: type[_Entry], folder: str = MODELS_FOLDER) -> _Entry | None:
+    def read_model[Entry: msgspec.Struct](
+        self, model_id: str, kind: type[Entry], folder: str = MODELS_FOLDER
+    ) -> Entry | None:
         """Return a monitor's model or a draft, if it is readable."""
         file = self._open_model(model_id, kind, folder)
         self._model_stalls[folder, model_id] = file.find_stalls()
         return next(iter(file.entries), None)
 
-    def write_model(self, model_id: str, kind: type[_Entry], model: _Entry | None, folder: str = MODELS_FOLDER) -> None:
+    def write_model[Entry: msgspec.Struct](
+        self, model_id: str, kind: type[Entry], model: Entry | None, folder: str = MODELS_FOLDER
+    ) -> None:
         """Replace or remove a monitor's model or a draft. Raises `OSError`."""
         if model is not None or (self._data / folder).exists():
             (self._data / folder).mkdir(mode=0o700, exist_ok=True)
@@ -174,6 +179,6 @@ class SettingsStore:
         for listener in self.listeners:
             listener(file)
 
-    def _open_model(self, model_id: str, kind: type[_Entry], folder: str) -> EntryFile[_Entry]:
+    def _open_model[Entry: msgspec.Struct](self, model_id: str, kind: type[Entry], folder: str) -> EntryFile[Entry]:
         # The file's name is a user's text, which no log may have.
         return EntryFile(self._data / folder / f"{model_id}.json", kind, self.note_change, logged_as="model")

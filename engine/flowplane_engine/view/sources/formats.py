@@ -17,7 +17,7 @@ def strip_prefix(value: bytes | None) -> bytes | None:
         return value
     try:
         msgspec.json.decode(value[_PREFIX_BYTES:], type=msgspec.Raw)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return value
     return value[_PREFIX_BYTES:]
 

@@ -111,7 +111,7 @@ class Position:
                 self.tally = msgspec.json.decode(found[0], type=Tally)
             else:
                 self.tally = Tally()
-        except (msgspec.MsgspecError, UnicodeError):
+        except msgspec.MsgspecError, UnicodeError:
             database.execute("REPLACE INTO source_tallies VALUES (? || '.damaged', ?)", (source_id, found[0]))
             explanation = (
                 "The damaged counts were set aside, and counting restarts at zero. The source still has its offsets."

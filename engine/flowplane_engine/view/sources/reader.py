@@ -189,7 +189,7 @@ class Reader(ABC):
             self._consumer.check_topics()
         except RemoteFailed as failure:
             return str(failure)
-        except (sqlite3.Error, ChannelClosed):
+        except sqlite3.Error, ChannelClosed:
             raise
         except Exception as error:  # noqa: BLE001 - the view must go on, and the message may quote a record
             logger.error("source_crashed source=%s reason=%s", self.source.id, describe_failure(error))

@@ -27,7 +27,7 @@ def read(data):
     for is_camunda7 in (False, True):
         try:
             due, interval, _ = times.read_cycle(text, NOON, is_camunda7=is_camunda7)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             continue
         times.describe_ignored_zone(text)
         times.is_recent_timer(text)

@@ -101,7 +101,7 @@ def read(data):
     try:
         name, query, body = json.loads(data)
         parameters = urlencode(query, doseq=True, errors="surrogatepass")
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return
     content = json.dumps(body).encode()
     if name in REST_ROUTES:

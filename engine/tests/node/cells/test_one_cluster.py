@@ -126,7 +126,7 @@ def test_a_link_tells_nothing_to_a_caller_without_the_certificate(cluster):
     with socket.create_connection((host, int(port)), timeout=60) as plain, tls.wrap_socket(plain) as link:
         try:
             told = link.recv(1000)
-        except (ssl.SSLError, ConnectionError):
+        except ssl.SSLError, ConnectionError:
             told = b""
 
     assert told == b""

@@ -119,7 +119,7 @@ class Client:
 def _is_running(process):
     try:
         return process.poll() is None and psutil.Process(process.pid).status() != psutil.STATUS_STOPPED
-    except (AttributeError, psutil.NoSuchProcess):
+    except AttributeError, psutil.NoSuchProcess:
         return False
 
 

@@ -101,7 +101,7 @@ def race(node, event, number, delay):
         time.sleep(max(-delay, 0))
         try:
             return bool(node.ask_to_sleep())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
 
     node.wait_until(lambda: node.status()["sleep"] == "ready")

@@ -80,7 +80,7 @@ class LogArchive:
             return None
         try:
             since = self._read(first)[1].since
-        except (DamagedManifest, _PointGone):
+        except DamagedManifest, _PointGone:
             # One point must not hide the whole archive. Asking for its time gives the error.
             since = min(first.taken_at + MILLISECOND, last.taken_at)
         return ArchiveRange(max(since, not_before), last.taken_at)

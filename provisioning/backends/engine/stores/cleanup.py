@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from itertools import islice
 from time import monotonic
-from typing import TypeVar
 from uuid import UUID
 
 from provisioning.backends.engine.stores import expiry
@@ -39,9 +38,6 @@ _TOO_SLOW = (
     f"The backup store did not list this cluster’s backups and segments within {MAX_SEARCH_SECONDS // 60} minutes. "
     "Unused segments are kept until the store is faster, or the cluster has fewer backups."
 )
-
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,7 +218,9 @@ class _TooSlow(Exception):
     """The search for unused segments has used up its time."""
 
 
-def _ask_each(ask: Callable[[_Item], _Result], items: Sequence[_Item], deadline: float = math.inf) -> Iterator[_Result]:
+def _ask_each[Item, Result](
+    ask: Callable[[Item], Result], items: Sequence[Item], deadline: float = math.inf
+) -> Iterator[Result]:
     """Yield the results in order. Each round sends its requests together, and none begins after the deadline."""
     for start in range(0, len(items), PARALLEL_REQUESTS):
         if monotonic() >= deadline:

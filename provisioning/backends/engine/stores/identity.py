@@ -111,7 +111,7 @@ def request_key(
         )
     try:
         return provider.retrieve()
-    except (ParseError, ValueError):
+    except ParseError, ValueError:
         raise KeyRefused("The store’s token service answers with no key.") from None
 
 
@@ -119,7 +119,7 @@ def _with_web_identity(sts_endpoint: str, role_arn: str, **session: Any) -> prov
     def read_token() -> dict[str, str]:
         try:
             return {"access_token": read_web_identity_token(os.environ)}
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             raise Temporary(f"The file in {TOKEN_FILE_VARIABLE} cannot be read.") from None
 
     return providers.WebIdentityProvider(

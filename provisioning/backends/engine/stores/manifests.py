@@ -187,7 +187,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         raise _Invalid("it is larger than 1 MiB")
     try:
         document = json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise _Invalid("it is not JSON") from None
     version = _number(document, "format")
     if version in SELF_CONTAINED_FORMATS and "archive" not in document:

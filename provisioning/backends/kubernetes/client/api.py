@@ -413,6 +413,6 @@ def _is_from_api_server(response: urllib3.BaseHTTPResponse) -> bool:
     """Return whether the response came from the API server rather than a pod. A node can also return 503."""
     try:
         return bool(response.json().get("kind") == "Status")
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         # The pod proxy reports some errors as plain text.
         return b"trying to reach service" in response.data or b"proxy error" in response.data

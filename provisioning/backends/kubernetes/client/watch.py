@@ -204,7 +204,7 @@ class KubernetesWatch:
         terminating: set[UUID] = set()
         self._reflectors = [Reflector(api, kind, self._changes, terminating) for kind in kinds]
 
-    def run(self) -> Generator[UUID, None, None]:
+    def run(self) -> Generator[UUID]:
         """Yield the id of every existing cluster, then the id of each cluster that changes, indefinitely.
 
         Raises:
@@ -233,7 +233,7 @@ class KubernetesWatch:
         oldest = max(self.ages_seconds.values())
         return oldest if oldest < WATCH_IDLE_SECONDS else math.inf
 
-    def _next_batch(self) -> Generator[UUID, None, None]:
+    def _next_batch(self) -> Generator[UUID]:
         """Wait briefly for a batch of changes and yield each cluster id once."""
         try:
             batch = [self._changes.get(timeout=REPORT_AGE_SECONDS)]

@@ -115,7 +115,7 @@ def secret_entry(secret: Object | None, key: str) -> bytes:
     """Return an entry of a Secret, or nothing if it is missing or unreadable."""
     try:
         return base64.b64decode(((secret or {}).get("data") or {}).get(key) or "")
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return b""
 
 

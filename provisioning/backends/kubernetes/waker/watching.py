@@ -6,7 +6,7 @@ import asyncio
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.watch import Follower
@@ -17,10 +17,8 @@ from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
 # A quiet watch is renewed every minute.
 MAX_AGE_SECONDS = 180.0
 
-_Value = TypeVar("_Value")
 
-
-class Mirror(Follower, Generic[_Value]):
+class Mirror[Value](Follower):
     """Passes on a key and a value for each selected object, and None once that object is gone."""
 
     is_metadata_only = False
@@ -29,8 +27,8 @@ class Mirror(Follower, Generic[_Value]):
         self,
         api: Api,
         kind: Kind,
-        read: Callable[[Object], tuple[str, _Value]],
-        store: Callable[[str, _Value | None], None],
+        read: Callable[[Object], tuple[str, Value]],
+        store: Callable[[str, Value | None], None],
         *,
         selector: str = "",
         fields: str = "",
@@ -65,7 +63,7 @@ class Mirror(Follower, Generic[_Value]):
             stopped.set()
 
     def _list(self) -> str:
-        found: dict[str, _Value] = {}
+        found: dict[str, Value] = {}
         for page in self.api.read_pages(self.kind, selector=self.selector, fields=self.fields):
             found |= map(self._read, page.items)
         for key in self._keys | found.keys():

@@ -169,7 +169,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
         self.current_request = ProxiedRequest(self.command, self.path, body, time.monotonic())
         try:
             self.server.route(self.current_request)(self)
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             # The client or the upstream server has disconnected.
             self.close_connection = True
 

@@ -126,7 +126,7 @@ class Run:
         try:
             with closing(ViewClient(self._nodes[0])) as client:
                 age_ms = client.ask(path)["view"]["age_ms"]
-        except (OSError, HTTPException, RuntimeError):
+        except OSError, HTTPException, RuntimeError:
             return None, None
         seconds = time.monotonic() - sent_at
         if age_ms is None:

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -18,8 +18,6 @@ from tools.bench.engine_inside.processes import has_name
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.engine_inside.workloads.meter import Meter, Use
 from tools.bench.engine_inside.workloads.models import process
-
-_Item = TypeVar("_Item")
 
 CALLERS = 32
 EMPTY_PROCESS = "empty"
@@ -32,7 +30,7 @@ _LOGGED_FAULTS = {
 }
 
 
-async def for_each(call: Callable[[_Item], Awaitable[object]], items: Iterable[_Item]) -> None:
+async def for_each[Item](call: Callable[[Item], Awaitable[object]], items: Iterable[Item]) -> None:
     """Make a call for each item, with `CALLERS` of them at a time."""
     remaining = iter(items)
 

@@ -28,7 +28,7 @@ def classify_file(name: str, content: bytes) -> tuple[bool, ModelWarning | None]
                 return False, _UNNAMED_FORM
             return True, None
         root = document.parse_xml(content)
-    except (document.DocumentError, ValueError, RecursionError):
+    except document.DocumentError, ValueError, RecursionError:
         return name.endswith((".form", *_MODEL_ENDINGS)), None
     if root.tag != f"{document.BPMN}definitions":
         return document.has_decisions(root) or name.endswith(_MODEL_ENDINGS), None

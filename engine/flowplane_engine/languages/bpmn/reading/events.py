@@ -241,7 +241,7 @@ def _check_timer(kind: TimerKind, text: str, is_camunda7: bool) -> str:
             read_interval(text, 0)
         else:
             due_time(respell(text), 0)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         if kind is TimerKind.CYCLE and is_cron(text):
             return "which never matches, or is no supported cron expression (second minute hour day month weekday)"
         return f"which is not a {kind.value}: write one such as {_TIMER_EXAMPLES[kind]}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from flowplane_engine.languages.feel.context import Evaluate, Frame
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, OperationError
@@ -18,8 +18,6 @@ _TYPE_SETS: dict[str, frozenset[type]] = {
 _TYPE_SETS["duration"] = _TYPE_SETS["years and months duration"] | _TYPE_SETS["days and time duration"]
 _ITEM_SIZE = 10
 _NULL_TESTS = ("is defined", "get or else")
-
-_Run = TypeVar("_Run", bound=Callable[..., Any])
 
 
 class Parameter(NamedTuple):
@@ -76,9 +74,9 @@ _SIGNATURE = re.compile(r"(?P<name>[a-zA-Z0-9 ]+)\((?P<parameters>.*)\)")
 _PARAMETER = re.compile(r"(?P<repeated>\.\.\.)?(?P<name>[\w ]+)(?P<optional>\?)?: (?P<types>[\w |]+)")
 
 
-def builtin(
+def builtin[Run: Callable[..., Any]](
     signature: str, *, takes_context: bool = False, takes_items: bool = False, is_recent: bool = False
-) -> Callable[[_Run], _Run]:
+) -> Callable[[Run], Run]:
     """Register a function for expressions under a signature such as `substring(string: string, length?: number)`.
 
     It may raise ValueError with the reason why it has no result, or TypeError if it does not work for such values.
@@ -94,7 +92,7 @@ def builtin(
             types = frozenset[type]().union(*(_TYPE_SETS[name] for name in part["types"].split("|")))
         parameters.append(Parameter(part["name"], types, bool(part["optional"]), bool(part["repeated"])))
 
-    def register(run: _Run) -> _Run:
+    def register(run: Run) -> Run:
         FUNCTIONS.setdefault(found["name"], []).append(
             Builtin(signature, run, parameters, takes_context, takes_items, is_recent)
         )

@@ -94,7 +94,7 @@ class BackupCoordinator:
             return await self.find_own_ends()
         try:
             response = await self._node.cells.ask_node(node_id, _ENDS_TOPIC, b"", _ENDS_SECONDS)
-        except (NotLeader, Unavailable):
+        except NotLeader, Unavailable:
             return None
         ends: list[int] | None = msgspec.msgpack.decode(response, type=list[int] | None)
         return ends

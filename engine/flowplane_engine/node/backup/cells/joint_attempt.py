@@ -168,7 +168,7 @@ class JointAttempt:
                 response = await self._node.cells.ask_node(
                     self._nodes[cell], steps.STEP_TOPIC, request, TIMEOUT_SECONDS
                 )
-            except (NotLeader, Unavailable):
+            except NotLeader, Unavailable:
                 raise CellInterrupted from None
         outcome = msgspec.msgpack.decode(response, type=steps.StepOutcome)
         if outcome.failure is None:

@@ -162,7 +162,7 @@ class TokenVerifier:
             return ""
         except Refused:
             return _REVOKED
-        except (JoseError, ValueError, TypeError, AttributeError, RecursionError):
+        except JoseError, ValueError, TypeError, AttributeError, RecursionError:
             # Probes and inbound webhooks are admitted with any header.
             return ""
 
@@ -213,7 +213,7 @@ class TokenVerifier:
             raise _refusal(_EXPIRED) from None
         except (InvalidClaimError, MissingClaimError) as error:
             raise _refusal(_WRONG_CLAIMS.get(error.claim, f"The access token lacks a valid {error.claim}.")) from None
-        except (JoseError, ValueError, TypeError, OverflowError, RecursionError):
+        except JoseError, ValueError, TypeError, OverflowError, RecursionError:
             raise _refusal(_NOT_SIGNED) from None
 
     def _read_grant(self, claims: dict[str, Any]) -> _Grant:

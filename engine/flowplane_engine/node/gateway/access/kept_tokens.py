@@ -53,7 +53,7 @@ class KeptTokens:
             self.by_digest = msgspec.json.decode(self._file.read_bytes(), type=dict[str, KeptToken])
         except FileNotFoundError:
             pass
-        except (OSError, msgspec.MsgspecError, UnicodeError):
+        except OSError, msgspec.MsgspecError, UnicodeError:
             logger.error("kept_tokens_unreadable")
 
     def decrypt(self, kept: KeptToken, credentials: str) -> str:

@@ -55,7 +55,7 @@ class Revocations:
             self._stored = msgspec.json.decode(self._file.read_bytes(), type=_Stored)
         except FileNotFoundError:
             pass
-        except (OSError, msgspec.MsgspecError, UnicodeError):
+        except OSError, msgspec.MsgspecError, UnicodeError:
             # The control plane sees `through`, and sends the revocations again.
             logger.error("revocations_unreadable")
         self.below_version = self._find_version()

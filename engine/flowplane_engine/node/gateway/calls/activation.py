@@ -76,7 +76,7 @@ class PartitionJobs:
         """Release jobs immediately if their worker disconnects before they are sent."""
         try:
             yield
-        except (GeneratorExit, asyncio.CancelledError):
+        except GeneratorExit, asyncio.CancelledError:
             # If this node is no longer the leader, the jobs are released at their deadlines.
             with suppress(Unavailable, CommandFailed):
                 for job in jobs:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.node.partitions.partition import Partition
 
-_T = TypeVar("_T")
 
 LISTENER_WAIT_SECONDS = 15.0
 _CHECK_SECONDS: Final = 0.25
@@ -33,7 +32,7 @@ async def submit_change(
         await wait_for_listeners(partition, engine, change)
 
 
-def reply_after_listeners(partition: Partition, change: PendingChange | None, response: _T) -> _T | Reply[_T]:
+def reply_after_listeners[T](partition: Partition, change: PendingChange | None, response: T) -> T | Reply[T]:
     """Return the response of a handler, which waits for the listeners if its change has started any."""
     if change is None:
         return response

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.engine import FinishedInstance
     from flowplane_engine.node.partitions.partition import Partition
 
-_Started = TypeVar("_Started", bound=StartedInstance)
 
 DEFAULT_RESULT_TIMEOUT_MS: Final = 15_000
 # These are far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
@@ -168,9 +167,9 @@ def _find_first(partition: Partition, request: InstanceStart, arguments: dict[st
     return None
 
 
-def _start(
-    partition: Partition, response_type: type[_Started], arguments: dict[str, Any], first: FirstStart | None
-) -> _Started:
+def _start[Started: StartedInstance](
+    partition: Partition, response_type: type[Started], arguments: dict[str, Any], first: FirstStart | None
+) -> Started:
     """Start an instance and describe it, or describe the one that the `first` request has started."""
     if first:
         key, process_key = first

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -55,8 +55,6 @@ if TYPE_CHECKING:
 _SLICE_SECONDS: Final = 0.005
 # A partition's searches run one at a time, so that many of them slow commands down no more than a single one.
 _SEARCHING: Final = PerPartition(lambda _: asyncio.Lock())
-
-_Item = TypeVar("_Item")
 
 
 @command("GetUserTask", Lookup, Found, home=ByKey())
@@ -142,7 +140,7 @@ def _find_row(state: State, key: int) -> UserTaskRow:
     return UserTaskRow(find_user_task(state, key), state)
 
 
-async def _in_slices(items: Iterable[_Item]) -> AsyncIterator[_Item]:
+async def _in_slices[Item](items: Iterable[Item]) -> AsyncIterator[Item]:
     pause_at = time.monotonic() + _SLICE_SECONDS
     for item in items:
         yield item

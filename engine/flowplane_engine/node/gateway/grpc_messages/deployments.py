@@ -54,7 +54,7 @@ class Deployment(GrpcMessage):
         if buffer.details:
             try:
                 deployment.details = msgspec.msgpack.decode(buffer.details, type=DeploymentDetails)
-            except (msgspec.DecodeError, UnicodeError):
+            except msgspec.DecodeError, UnicodeError:
                 raise invalid_argument("The deployment's details are not valid.") from None
         return deployment
 

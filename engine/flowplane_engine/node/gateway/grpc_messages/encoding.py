@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import msgspec
 from google.protobuf.message import Message
@@ -11,9 +11,6 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-_Class = TypeVar("_Class", bound="type[GrpcMessage]")
-_Part = TypeVar("_Part", bound="MessagePart")
 
 
 class MessagePart(msgspec.Struct, rename="camel"):
@@ -63,10 +60,10 @@ class NoValues(GrpcMessage):
         return cls()
 
 
-def encoded_as(buffer_type: Any) -> Callable[[_Class], _Class]:
+def encoded_as[Class: type[GrpcMessage]](buffer_type: Any) -> Callable[[Class], Class]:
     """Declare which message of the protocol a class travels as."""
 
-    def declare(message_type: _Class) -> _Class:
+    def declare(message_type: Class) -> Class:
         message_type.DESCRIPTOR = buffer_type.DESCRIPTOR
         message_type.buffer_type = buffer_type
         if message_type.__struct_fields__:
@@ -76,7 +73,7 @@ def encoded_as(buffer_type: Any) -> Callable[[_Class], _Class]:
     return declare
 
 
-def read_part(buffer: Message, kind: type[_Part]) -> _Part:
+def read_part[Part: MessagePart](buffer: Message, kind: type[Part]) -> Part:
     """Return the plain values of a protocol buffer. A field that is not set leaves its member's default."""
     return msgspec.convert(_to_builtins(buffer), kind)
 

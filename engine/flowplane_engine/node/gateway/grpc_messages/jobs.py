@@ -95,7 +95,7 @@ def _decode_result(content: bytes) -> ReportedResult:
             cancels_remaining=buffer.isCancelRemainingInstances,
             problem=buffer.problem,
         )
-    except (DecodeError, UnicodeError):
+    except DecodeError, UnicodeError:
         return ReportedResult(problem="The job's result is not a valid JobResult.")
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, TypeAlias
 
 from google.protobuf.message import DecodeError
 
@@ -19,7 +19,6 @@ _Labelled: TypeAlias = (
     | gateway.CreateProcessInstanceWithResultResponse
     | gateway.ActivatedJob
 )
-_Message = TypeVar("_Message", bound=_Labelled)
 
 
 def read_labels(message: _Labelled) -> tuple[tuple[str, ...], str]:
@@ -33,7 +32,7 @@ def read_labels(message: _Labelled) -> tuple[tuple[str, ...], str]:
         raise invalid_argument("A tag or the businessId is not valid UTF-8.") from None
 
 
-def add_labels(message: _Message, tags: Iterable[str], business_id: str) -> _Message:
+def add_labels[Message: _Labelled](message: Message, tags: Iterable[str], business_id: str) -> Message:
     """Return the message with these tags and this business id."""
     for tag in tags:
         message.tags.append(tag.encode())
@@ -49,7 +48,7 @@ def read_ends(creation: gateway.CreateProcessInstanceRequest) -> tuple[str, ...]
         try:
             (termination,) = gateway.RuntimeInstruction.FromString(instruction).terminate
             (element_id,) = termination.afterElementId
-        except (DecodeError, ValueError):
+        except DecodeError, ValueError:
             raise invalid_argument("Each of the runtimeInstructions must terminate, with an afterElementId.") from None
         ends.append(element_id)
     return tuple(ends)

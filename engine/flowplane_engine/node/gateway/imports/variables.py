@@ -34,7 +34,7 @@ def _read_value(variable: Variable) -> TypedValue:
     if variable.deserialized is not None:
         try:
             value = split(variable.deserialized)["value"]
-        except (KeyError, msgspec.DecodeError, RecursionError):
+        except KeyError, msgspec.DecodeError, RecursionError:
             raise CannotMove(f"{unreadable}.") from None
     elif bytes(value) != b"null":
         return TypedValue(value, variable.type, variable.value_info)

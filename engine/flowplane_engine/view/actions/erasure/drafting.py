@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from http import HTTPStatus
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 import msgspec
 from msgspec.structs import replace
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.monitors.monitors import Monitors
     from flowplane_engine.view.settings.retention import Retention
 
-_Argument = TypeVar("_Argument")
-_Answer = TypeVar("_Answer")
 _MAX_LAG_MS: Final = 2 * SECOND
 _SAMPLES: Final = 5
 _OTHER_KEYS: Final = {
@@ -202,9 +200,9 @@ def _list_shared(request: ErasureRequest, instances_and_ids: tuple[list[int], li
     return shared
 
 
-async def _ask_others(
-    request: ErasureRequest, function: CellFunction[_Argument, _Answer], argument: _Argument
-) -> dict[int, _Answer]:
+async def _ask_others[Argument, Answer](
+    request: ErasureRequest, function: CellFunction[Argument, Answer], argument: Argument
+) -> dict[int, Answer]:
     try:
         return await function.run_in_each(request, dict.fromkeys(request.view.cells.others, argument))
     except Refused as refusal:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.node_client.client import NodeClient
 
-_Item = TypeVar("_Item")
 _AT_ONCE: Final = 500
 _ENGINE_KINDS: Final = tuple(kind for kind in ChangeKind if kind not in SECTION_OF)
 # The engine's other entries have only numbers, and names from models.
@@ -170,8 +169,8 @@ class Eraser:
         return any(search.names(it, time) for it in removal.list_quotes(stall))
 
 
-async def _collect(portions: Iterator[list[_Item]]) -> set[_Item]:
-    found: set[_Item] = set()
+async def _collect[Item](portions: Iterator[list[Item]]) -> set[Item]:
+    found: set[Item] = set()
     for portion in portions:
         found.update(portion)
         await asyncio.sleep(0)

@@ -74,7 +74,7 @@ async def _ask_cell(cell: int, request: ViewRequest, kind: _Kind, body: schemas.
     try:
         async with asyncio.timeout(_ANSWER_SECONDS):
             return await _release_own.run_in(cell, request, argument)
-    except (TimeoutError, Refused):
+    except TimeoutError, Refused:
         return None
 
 

@@ -115,7 +115,7 @@ def _normalize(body: Repeatable) -> bytes:
         if members.get("form_data"):
             members["form_data"] = read_comparable(members["form_data"].encode())
         return msgspec.json.encode(members, order="sorted")
-    except (msgspec.MsgspecError, RecursionError):
+    except msgspec.MsgspecError, RecursionError:
         # The handler says what is wrong with it.
         return msgspec.json.encode(body)
 

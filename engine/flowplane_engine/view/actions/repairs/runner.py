@@ -346,7 +346,7 @@ class RepairRunner:
             (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
             try:
                 actions[repair] = msgspec.json.decode(content or b"", type=StoredAction)
-            except (msgspec.MsgspecError, UnicodeError):
+            except msgspec.MsgspecError, UnicodeError:
                 self._database.execute(
                     "UPDATE repair_items SET state = 'failed', message = ? "
                     "WHERE state IN ('pending', 'sent', 'waiting') AND repair = ?",
@@ -418,7 +418,7 @@ class RepairRunner:
         try:
             async with asyncio.timeout(_PATIENCE_MS / SECOND):
                 change = await guard_unshown_change(self._database, self._node, action, instance, previewed_at)
-        except (NothingToDo, TimeoutError):
+        except NothingToDo, TimeoutError:
             self._plan_again(repair, instance)
         except Refused as refusal:
             if refusal.status == HTTPStatus.SERVICE_UNAVAILABLE:

@@ -171,7 +171,7 @@ def read_answer(response: Response, vault: Vault, tool_names: set[str]) -> Answe
     try:
         completion = msgspec.json.decode(response.body, type=_Completion)
         choice = completion.choices[0]
-    except (msgspec.DecodeError, UnicodeError, RecursionError, IndexError):
+    except msgspec.DecodeError, UnicodeError, RecursionError, IndexError:
         text = f"The chat model's server gave no answer in the format of OpenAI's API. {_read_reason(response, vault)}"
         raise AgentFailed(AgentErrorCode.MODEL_CALL, text.strip(), is_retryable=True) from None
     reply = choice.message

@@ -156,5 +156,5 @@ def decode_conversation(content: bytes | str) -> Conversation | None:
     """Return the conversation in a variable's JSON, or None if this agent has not written it."""
     try:
         return msgspec.json.decode(content, type=Conversation)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return None

@@ -56,6 +56,6 @@ def _wrap(source: str, transition: Transition, data: dict[str, Any]) -> bytes:
 def _read_value(text: str) -> dict[str, Any]:
     try:
         return {"value": msgspec.json.decode(text, type=msgspec.Raw)}
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         # The view keeps only the start of a long value.
         return {"is_shortened": True}

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from flowplane_engine.view.outbound.probes import Inconclusive
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-_Record = TypeVar("_Record")
 
-
-class Destination(ABC, Generic[_Record]):
+class Destination[Record](ABC):
     """All methods but `close` raise `RemoteFailed`, and can be repeated without harm.
 
     Attributes:
@@ -35,7 +33,7 @@ class Destination(ABC, Generic[_Record]):
         return False
 
     @abstractmethod
-    async def send(self, records: Sequence[_Record]) -> int:
+    async def send(self, records: Sequence[Record]) -> int:
         """Store the records, and return how many of them the destination will never take."""
 
     def clean_up(self) -> AsyncIterator[None] | None:

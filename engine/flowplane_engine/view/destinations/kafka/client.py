@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.view.destinations.kafka.connections import Connections
 from flowplane_engine.view.destinations.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, check_code
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.destinations.kafka.connections import Broker
     from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
 
-_Value = TypeVar("_Value")
-_Result = TypeVar("_Result")
 
 _METADATA_SECONDS: Final = 10.0
 _MAX_PARTITIONS: Final = 2000
@@ -92,16 +90,16 @@ class KafkaClient:
             if leader is None:
                 check_code(NO_LEADER, partition.topic)
 
-    def _group_by_leader(self, values: Mapping[Partition, _Value]) -> dict[Broker, dict[Partition, _Value]]:
-        groups: dict[Broker, dict[Partition, _Value]] = defaultdict(dict)
+    def _group_by_leader[Value](self, values: Mapping[Partition, Value]) -> dict[Broker, dict[Partition, Value]]:
+        groups: dict[Broker, dict[Partition, Value]] = defaultdict(dict)
         for partition, value in values.items():
             if leader := self.leaders.get(partition):
                 groups[leader][partition] = value
         return groups
 
-    async def _ask_leaders(
-        self, values: Mapping[Partition, _Value], ask: Callable[[Broker, dict[Partition, _Value]], Awaitable[_Result]]
-    ) -> list[_Result]:
+    async def _ask_leaders[Value, Result](
+        self, values: Mapping[Partition, Value], ask: Callable[[Broker, dict[Partition, Value]], Awaitable[Result]]
+    ) -> list[Result]:
         """Ask all leaders at once, each about its own partitions. A failure is raised when all have finished."""
         asking = (ask(broker, group) for broker, group in self._group_by_leader(values).items())
         results = []

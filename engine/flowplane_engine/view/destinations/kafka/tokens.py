@@ -97,7 +97,7 @@ class TokenEndpoint:
 def _decode(response: Response) -> Json:
     try:
         return msgspec.json.decode(response.body, type=dict)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeError, RecursionError:
         return {}
 
 

@@ -32,7 +32,7 @@ class _Service(Webhook, frozen=True, kw_only=True):
         try:
             notice = self._describe(msgspec.json.decode(message), reporter)
             return notices.encode_notice(self.kind, notice, self.routing_key)
-        except (msgspec.MsgspecError, AttributeError, KeyError, TypeError):
+        except msgspec.MsgspecError, AttributeError, KeyError, TypeError:
             raise ValueError("The message is damaged.") from None
 
     def _describe(self, message: dict[str, Any], reporter: Reporter) -> notices.Notice:

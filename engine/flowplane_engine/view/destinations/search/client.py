@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.destinations.search.settings import SearchDestination
 
-_Answer = TypeVar("_Answer")
 _RULES: Final = HttpRules("search server", timeout_seconds=60, max_response_bytes=4 * 1024 * 1024)
 NOT_UNDERSTOOD: Final = "The response is not that of OpenSearch or Elasticsearch. Check the URL."
 _ADVICE: Final[dict[int, str]] = {
@@ -98,9 +97,9 @@ class SearchClient:
         self._settings = settings
         self._http_client = HttpClient(_RULES, networks, settings.ca_certificate)
 
-    async def request(
-        self, route: str, answer: type[_Answer], body: object = None, *, if_missing: _Answer | None = None
-    ) -> _Answer:
+    async def request[Answer](
+        self, route: str, answer: type[Answer], body: object = None, *, if_missing: Answer | None = None
+    ) -> Answer:
         """Return the answer to a route such as "POST _bulk". A body of bytes has a JSON value in each line."""
         method, path = route.split()
         target = self._target._replace(path=f"{self._target.path.rstrip('/')}/{path}")
@@ -125,7 +124,7 @@ class SearchClient:
             raise refuse(response.status, response.body[:200].decode(errors="replace"), response.retry_after_seconds)
         try:
             return msgspec.json.decode(response.body, type=answer)
-        except (msgspec.MsgspecError, UnicodeError, RecursionError):
+        except msgspec.MsgspecError, UnicodeError, RecursionError:
             raise RemoteFailed(NOT_UNDERSTOOD) from None
 
     async def search(self, query: object, fields: Sequence[str], limit: int, **options: Any) -> list[Hit]:

@@ -113,7 +113,7 @@ async def _run_process(job: Job) -> Outcome | None:
     try:
         output, _ = await asyncio.wait_for(process.communicate(msgspec.msgpack.encode(job)), _MAX_SECONDS)
         return msgspec.msgpack.decode(output, type=Outcome)
-    except (TimeoutError, msgspec.DecodeError):
+    except TimeoutError, msgspec.DecodeError:
         logger.error("comparison_failed status=%s", process.returncode)
         return None
     finally:

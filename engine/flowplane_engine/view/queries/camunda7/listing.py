@@ -110,7 +110,7 @@ class _ListQuery(NamedTuple):
         names = [f"key{number}" for number in range(len(key))]
         candidates = " UNION ALL ".join(
             f"SELECT * FROM ({it} {self._order_after(key)} LIMIT {offset + limit})"
-            for it in _select_each(self.listing, [*map("{} AS {}".format, key, names), *terms], self.sql)
+            for it in _select_each(self.listing, [*map("{} AS {}".format, key, names, strict=False), *terms], self.sql)
         )
         keys = f"SELECT {', '.join(names)} FROM ({candidates} {self._order_after(key)} {page})"
         rows = _select_each(self.listing, [*columns, *terms], f"({self.listing.order}) IN (SELECT * FROM page)")

@@ -91,7 +91,7 @@ def _has_key(keys: list[int], values: Bindings) -> str:
 def _read_json(value: Any) -> str:
     try:
         return compact_json(msgspec.json.format(TEXT.read(value), indent=-1))
-    except (ValueError, msgspec.DecodeError, RecursionError):
+    except ValueError, msgspec.DecodeError, RecursionError:
         raise ValueError(JSON_OPERAND) from None
 
 

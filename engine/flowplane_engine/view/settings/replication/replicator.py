@@ -129,7 +129,7 @@ class Replicator:
             waiting = list(self._waiting)
             try:
                 await self._write_changes()
-            except (_Failed, OSError):
+            except _Failed, OSError:
                 self._head = None
                 await asyncio.sleep(RETRY_SECONDS if waiting else _INTERVAL_SECONDS)
                 continue

@@ -8,7 +8,7 @@ import math
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.client.api import Api
@@ -41,8 +41,6 @@ _TICK_SECONDS = 1.0
 _RETRY_SECONDS = 15.0
 _TEMPLATE_SECONDS = 60.0
 _DELETE_WITH_CLAIM = {"spec": {"persistentVolumeReclaimPolicy": "Delete"}}
-
-_Value = TypeVar("_Value")
 
 
 class HeadroomKeeper:
@@ -166,7 +164,7 @@ async def _attempt(request: Callable[[], object]) -> bool:
     return True
 
 
-def _store(entries: dict[str, _Value], key: str, value: _Value | None) -> None:
+def _store[Value](entries: dict[str, Value], key: str, value: Value | None) -> None:
     if value is None:
         entries.pop(key, None)
     else:
