@@ -1,7 +1,5 @@
 """Tries a server while somebody waits. The setting is saved whatever the result, because a server may just be down."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextvars import ContextVar
