@@ -5,10 +5,12 @@
 # The quick tests check this file without building it. tests/tooling/recipe.py lists the commands that RUN may use.
 ARG SUITE=trixie
 
-FROM debian:${SUITE}-slim AS system
+FROM python:3.14-slim-${SUITE} AS system
+# This base has no bytecode. The file system is read-only in a pod, so Python would compile again at each start.
+RUN python3 -m compileall -q -f --invalidation-mode unchecked-hash /usr/local/lib/python3.14
 # Flowplane's own backups need pg_dump and pg_restore. For a newer server, the chart has backup.postgresImage.
 # The worker cannot start without time zones, not even in UTC.
-ARG PACKAGES="ca-certificates postgresql-client python-is-python3 python3 tzdata"
+ARG PACKAGES="ca-certificates postgresql-client tzdata"
 # Invoices as PDF need Pango, and fonts for the scripts of customers' names.
 ARG PDF_PACKAGES="fonts-dejavu-core fonts-liberation fonts-wqy-microhei libharfbuzz-subset0 libpangoft2-1.0-0"
 RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} ${PDF_PACKAGES} \
@@ -17,7 +19,7 @@ RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} 
 # Debian's Go only fetches and verifies the release named here. Podman does not know the short name of Go's own image.
 FROM debian:${SUITE}-slim AS go
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates golang-go
-ENV GOTOOLCHAIN=go1.27.3 GOFLAGS=-gcflags=all=-dwarf=false GOGC=400
+ENV GOTOOLCHAIN=go1.27.5 GOFLAGS=-gcflags=all=-dwarf=false GOGC=400
 
 # Helm renders the engines' chart. Go verifies every module with its checksum database; Helm's own hash is also pinned.
 FROM go AS helm
@@ -28,15 +30,13 @@ ENV GOFLAGS="-gcflags=all=-dwarf=false '-gcflags=k8s.io/client-go/...=-dwarf=fal
 RUN CGO_ENABLED=0 GOBIN=/opt/helm go install -trimpath -ldflags "-s -w" ${HELM} \
     && go version -m /opt/helm/helm > /tmp/modules && grep --fixed-strings ${HELM_HASH} /tmp/modules
 
-FROM node:22-${SUITE}-slim AS frontend
+FROM node:26-${SUITE}-slim AS frontend
 WORKDIR /opt/frontend
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 
 FROM system AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends python3-pip
 COPY requirements/runtime.txt /tmp/
-# The file system is read-only in a pod, so Python would compile everything again at each start.
 RUN pip install --no-deps --require-hashes --only-binary :all: --no-compile --target /opt/packages -r /tmp/runtime.txt \
     && python3 -m compileall -q -f --invalidation-mode unchecked-hash /opt/packages && chmod -R a+rX /opt/packages
 WORKDIR /srv/flowplane

@@ -204,16 +204,24 @@ MFA_WEBAUTHN_ALLOW_INSECURE_ORIGIN = not _is_https
 # --- Mail: smtp://, or a folder that the mailbox page shows ----------------------------------------------------------
 _mail = read_mail_url(env.text("EMAIL_URL"))
 MAILBOX_DIR = _mail if isinstance(_mail, Path) else None
+_mailer: dict[str, object]
 if isinstance(_mail, Path):
-    EMAIL_BACKEND = "django.core.mail.backends.filebased.EmailBackend"
-    EMAIL_FILE_PATH = str(_mail)
+    _mailer = {"BACKEND": "django.core.mail.backends.filebased.EmailBackend", "OPTIONS": {"file_path": str(_mail)}}
 else:
-    EMAIL_BACKEND = "config.connections.smtp.EmailBackend"
-    EMAIL_HOST, EMAIL_PORT = _mail.host, _mail.port
-    EMAIL_HOST_USER, EMAIL_HOST_PASSWORD = _mail.user, _mail.password
-    EMAIL_USE_SSL, EMAIL_USE_TLS = _mail.encryption == "implicit", _mail.encryption == "starttls"
-    EMAIL_TIMEOUT = 10
-    EMAIL_OAUTH = _mail.oauth
+    _mailer = {
+        "BACKEND": "config.connections.smtp.EmailBackend",
+        "OPTIONS": {
+            "host": _mail.host,
+            "port": _mail.port,
+            "username": _mail.user,
+            "password": _mail.password,
+            "use_ssl": _mail.encryption == "implicit",
+            "use_tls": _mail.encryption == "starttls",
+            "timeout": 10,
+            "oauth": _mail.oauth,
+        },
+    }
+MAILERS = {"default": _mailer}
 DEFAULT_FROM_EMAIL = SERVER_EMAIL = env.text("EMAIL_FROM")
 
 # --- REST API --------------------------------------------------------------------------------------------------------

@@ -165,7 +165,7 @@ def find_python() -> Path:
         SetupError: there is none.
     """
     named = (path for folder in os.get_exec_path() for path in glob(f"{folder}/python3.[1-9][0-9]"))  # noqa: PTH207
-    for candidate in (sys.executable, *sorted(named, key=os.path.basename, reverse=True), "/usr/bin/python3"):
+    for candidate in (sys.executable, *sorted(named, key=os.path.basename, reverse=True)):
         if is_supported(Path(candidate)):
             # A version manager may link to it from a home folder, which the services' user cannot enter.
             return Path(candidate).resolve()

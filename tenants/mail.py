@@ -15,7 +15,7 @@ from allauth.account import app_settings as account_settings
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.account.utils import user_pk_to_url_str
 from django.conf import settings
-from django.core.mail import EmailMessage, get_connection
+from django.core.mail import EmailMessage, mailers
 from django.core.mail.message import sanitize_address
 from django.db.models import Exists, F, Max, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
@@ -265,7 +265,7 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
             OutgoingMail.objects.filter(pk=row.pk).update(lacks_file=True)
             message.body = f"{rendered.body}\nThe file could not be attached. Ask the sender of this mail for it.\n"
     try:
-        with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login
+        with mailers.default as server:  # `message.send` alone leaves the socket open after a refused login
             server.send_messages([message])
     except OSError as error:  # includes smtplib's errors
         result, code = _classify(error)

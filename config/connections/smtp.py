@@ -6,30 +6,29 @@ import smtplib
 import ssl
 from typing import Any
 
-from django.conf import settings
 from django.core.mail.backends import smtp
 from django.utils.functional import cached_property
 
 from common.tls_clients import make_client_context
 from config.connections import mail_tokens
+from config.connections.mail import OAuthClient
 
 
 class EmailBackend(smtp.EmailBackend):
     """Accepts the same mail servers on every Python."""
 
-    def __init__(self, host: str | None = None, port: int | None = None, **options: Any) -> None:
-        self._oauth = getattr(settings, "EMAIL_OAUTH", None)
-        if self._oauth:
-            # Django must not send the client's secret to the mail server.
-            options["password"] = ""
-        super().__init__(host, port, **options)
+    def __init__(self, *, password: str = "", oauth: OAuthClient | None = None, **options: Any) -> None:
+        self._oauth = oauth
+        self._secret = password
+        # Django must not send the client's secret to the mail server.
+        super().__init__(password="" if oauth else password, **options)
 
     def open(self) -> bool | None:
         """Connect and log in. Raises `OSError`."""
         is_new = super().open()
         if is_new and self._oauth and self.connection:
-            token = mail_tokens.provide_token(self._oauth, settings.EMAIL_HOST_PASSWORD)
-            login = f"user={settings.EMAIL_HOST_USER}\x01auth=Bearer {token}\x01\x01"
+            token = mail_tokens.provide_token(self._oauth, self._secret)
+            login = f"user={self.username}\x01auth=Bearer {token}\x01\x01"
             self.connection.ehlo_or_helo_if_needed()
             try:
                 # A token can be too long for the command's own line. A challenge with content is a refusal.

@@ -44,8 +44,10 @@ def find_packages(program: str, lock: Path = LOCK) -> list[LockedPackage]:
     return [package for package in read_lock(lock) if (package.program, package.platform) == wanted]
 
 
-def provide_prefix(cache: Path, program: str, lock: Path = LOCK) -> Path:
+def provide_prefix(cache: Path, program: str, lock: Path = LOCK, *, used_at: Path | None = None) -> Path:
     """Return a folder that every user can read, with the program in its `bin`. It is installed the first time.
+
+    `used_at` is the path that the folder has when the program runs, if it is copied into an image.
 
     Raises:
         SetupError: the program is not locked for this machine, cannot be downloaded, or has another hash.
@@ -56,7 +58,7 @@ def provide_prefix(cache: Path, program: str, lock: Path = LOCK) -> Path:
         )
     parent = cache / program
     # Some installed files contain their folder's path, so a cache that has moved gets a new installation.
-    prefix = parent / digest(bytes(parent), *(package.sha256.encode() for package in packages))
+    prefix = parent / digest(bytes(used_at or parent), *(package.sha256.encode() for package in packages))
     create_readable_folder(parent)
     with file_lock(parent):
         if not prefix.exists():
@@ -66,7 +68,7 @@ def provide_prefix(cache: Path, program: str, lock: Path = LOCK) -> Path:
                 # In a process of its own, because the library's threads would stay, and cannot be interrupted.
                 argv = [sys.executable, "-m", "embedded.installing.conda_forge", "install", str(lock), program, scratch]
                 env = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
-                run([*argv, prefix], purpose=f"Installing {program} from conda-forge", cwd=CHECKOUT, env=env)
+                run([*argv, used_at or prefix], purpose=f"Installing {program} from conda-forge", cwd=CHECKOUT, env=env)
                 make_world_readable(Path(scratch, "prefix"))
                 Path(scratch, "prefix").rename(prefix)
     return prefix

@@ -103,7 +103,7 @@ def test_bounds_admit_the_locked_version_and_no_other_major_version(project: str
 
 @each_project
 def test_no_later_python_is_refused(project: str) -> None:
-    versions = ["3.11.0", "3.12.1", "3.13.0", "3.14.0", "3.99.0"]
+    versions = ["3.14.0", "3.15.0", "3.99.0"]
     assert list(SpecifierSet(read_project(project)["requires-python"]).filter(versions)) == versions
 
 

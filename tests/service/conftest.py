@@ -56,7 +56,7 @@ def unreachable_engines(monkeypatch):
 
 @pytest.fixture
 def mail_server(settings, monkeypatch):
-    settings.EMAIL_BACKEND = "tests.service.market.MailServer"
+    settings.MAILERS = {"default": {"BACKEND": "tests.service.market.MailServer"}}
     settings.MAILBOX_DIR = None
     monkeypatch.setattr(MailServer, "is_down", False)
     monkeypatch.setattr(MailServer, "replies", {})

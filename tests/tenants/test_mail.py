@@ -24,9 +24,7 @@ from tests.tenants.mailbox import make_overdue, queue
 pytestmark = pytest.mark.django_db
 
 UNREACHABLE = {
-    "EMAIL_BACKEND": "django.core.mail.backends.smtp.EmailBackend",
-    "EMAIL_HOST": "127.0.0.1",
-    "EMAIL_PORT": 1,
+    "default": {"BACKEND": "django.core.mail.backends.smtp.EmailBackend", "OPTIONS": {"host": "127.0.0.1", "port": 1}}
 }
 
 
@@ -45,8 +43,7 @@ def test_polling_sends_a_mail_whose_task_was_lost() -> None:
 
 
 def test_failed_mail_is_retried_with_backoff_until_the_attempt_limit(settings: Any) -> None:
-    for name, value in UNREACHABLE.items():
-        setattr(settings, name, value)
+    settings.MAILERS = UNREACHABLE
     row = queue()
     for delay in (timedelta(seconds=seconds) for seconds in (10, 40, 160, 640, 2560, 10240, 40960)):
         before = database_now()
@@ -64,18 +61,16 @@ def test_failed_mail_is_retried_with_backoff_until_the_attempt_limit(settings: A
 
 def test_failed_mail_is_sent_when_the_server_recovers(settings: Any) -> None:
     row = queue()
-    working_backend = settings.EMAIL_BACKEND
-    for name, value in UNREACHABLE.items():
-        setattr(settings, name, value)
+    working = settings.MAILERS
+    settings.MAILERS = UNREACHABLE
     mail.deliver(row.pk)
-    settings.EMAIL_BACKEND = working_backend
+    settings.MAILERS = working
     make_overdue(row)
     assert services.send_overdue_mail() == 1
 
 
 def test_polling_stops_at_the_first_server_failure(settings: Any) -> None:
-    for name, value in UNREACHABLE.items():
-        setattr(settings, name, value)
+    settings.MAILERS = UNREACHABLE
     for _ in range(3):
         make_overdue(queue())
     assert services.send_overdue_mail() == 0

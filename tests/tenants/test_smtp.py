@@ -54,6 +54,10 @@ class Replies(dict[str, str]):
         return self.pop("DATA", "250 OK")
 
 
+def configure(settings, **options):
+    settings.MAILERS["default"]["OPTIONS"].update(options)
+
+
 @pytest.fixture
 def replies(settings: Any) -> Iterator[Replies]:
     handler, loop = Replies(), asyncio.new_event_loop()
@@ -62,8 +66,9 @@ def replies(settings: Any) -> Iterator[Replies]:
             lambda: SMTP(handler, hostname="localhost", auth_require_tls=False, loop=loop), "127.0.0.1", 0
         )
     )
-    settings.EMAIL_BACKEND = "config.connections.smtp.EmailBackend"
-    settings.EMAIL_HOST, settings.EMAIL_PORT = server.sockets[0].getsockname()
+    host, port = server.sockets[0].getsockname()
+    options = {"host": host, "port": port}
+    settings.MAILERS = {"default": {"BACKEND": "config.connections.smtp.EmailBackend", "OPTIONS": options}}
     thread = threading.Thread(target=loop.run_forever)
     thread.start()
     yield handler
@@ -110,10 +115,10 @@ def test_only_a_failure_of_all_mail_fails_readiness(
 
 @pytest.mark.usefixtures("replies")
 def test_rejected_login_fails_readiness_until_a_mail_is_sent(settings: Any, client: WebClient) -> None:
-    settings.EMAIL_HOST_USER, settings.EMAIL_HOST_PASSWORD = "flowplane", "wrong"
+    configure(settings, username="flowplane", password="wrong")
     assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
-    settings.EMAIL_HOST_USER = ""
+    configure(settings, username="")
     assert mail.deliver(queue().pk)
     assert client.get("/readyz").status_code == 200
 
@@ -122,7 +127,7 @@ def test_rejected_login_fails_readiness_until_a_mail_is_sent(settings: Any, clie
 def test_a_server_that_is_down_fails_readiness(settings: Any, client: WebClient) -> None:
     with socket.socket() as closed_port:
         closed_port.bind(("127.0.0.1", 0))
-        settings.EMAIL_PORT = closed_port.getsockname()[1]
+        configure(settings, port=closed_port.getsockname()[1])
         assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
 
@@ -164,7 +169,7 @@ def test_refusals_with_a_success_between_them_are_no_outage(replies):
 @pytest.mark.usefixtures("replies")
 def test_a_silent_server_fails_readiness(settings, client):
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        settings.EMAIL_PORT, settings.EMAIL_TIMEOUT = silent.getsockname()[1], 0.1
+        configure(settings, port=silent.getsockname()[1], timeout=0.1)
         assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
 
@@ -188,13 +193,13 @@ def token_requests(replies, settings):
             self.wfile.write(b'{"access_token":"granted","expires_in":3599}' if is_known else b'{"error":"no"}')
 
     parsed = read_mail_url(OAUTH_URL)
-    settings.EMAIL_HOST_USER, settings.EMAIL_HOST_PASSWORD = parsed.user, parsed.password
     with HTTPServer(("127.0.0.1", 0), Endpoint) as server:
-        settings.EMAIL_OAUTH = replace(parsed.oauth, token_url=f"http://127.0.0.1:{server.server_port}")
+        oauth = replace(parsed.oauth, token_url=f"http://127.0.0.1:{server.server_port}")
+        configure(settings, username=parsed.user, password=parsed.password, oauth=oauth)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield forms
         server.shutdown()
-        forget_token(settings.EMAIL_OAUTH)
+        forget_token(oauth)
 
 
 def test_one_oauth_token_sends_several_mails(token_requests):
@@ -212,7 +217,7 @@ def test_a_refused_token_is_replaced(replies, token_requests):
 
 
 def test_an_expired_client_secret_keeps_the_mail_and_fails_readiness(token_requests, settings, client):
-    settings.EMAIL_HOST_PASSWORD = "expired"
+    configure(settings, password="expired")
     assert fail_once().due_at
     assert client.get("/readyz").status_code == 503
 

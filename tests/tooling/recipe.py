@@ -29,7 +29,7 @@ INSTALL_PROGRAM = r'CGO_ENABLED=0 GOBIN=(\S+) go install -trimpath -ldflags "-s 
 HOUSEKEEPING = (
     r"apt-get update",
     r"rm -rf /var/lib/apt/lists/\*",
-    r"python3 -m compileall -q -f --invalidation-mode unchecked-hash( /[\w/]+)+",
+    r"python3 -m compileall -q -f --invalidation-mode unchecked-hash( /[\w/.]+)+",
     r"chmod -R a\+rX( /[\w/]+)+",
     r"go version -m \S+ > /tmp/\w+",
     r"grep --fixed-strings \S+ /tmp/\w+",
@@ -74,7 +74,7 @@ class Recipe:
     @property
     def suite(self) -> str:
         """The Debian release of the base image."""
-        return self.base.removeprefix("debian:").removesuffix("-slim")
+        return re.sub(r"^debian:|-slim$|^python:[\d.]+-slim-", "", self.base)
 
     @property
     def files(self) -> dict[PurePosixPath, Path]:
@@ -116,8 +116,10 @@ def read_recipe(containerfile: Path) -> Recipe:
                     _run(stage, command, instruction)
             case _:
                 stage.image = _configure(stage, instruction)
-    if not re.fullmatch(r"debian:[a-z]+-slim", stage.base):
-        raise start.error("the last stage must be based on debian:SUITE-slim, which the testbed builds from packages.")
+    if not re.fullmatch(r"debian:[a-z]+-slim|python:[\d.]+-slim-[a-z]+", stage.base):
+        raise start.error(
+            "the last stage must be based on a slim image of debian or python, which the testbed imitates."
+        )
     return stage
 
 

@@ -59,8 +59,8 @@ def test_build_context_is_exactly_what_is_copied(containerfile: Path) -> None:
 
 @both
 def test_every_base_image_has_a_stand_in_and_no_argument_chooses_a_stage(containerfile: Path) -> None:
-    """Podman knows the short names of these two images, and buildah 1.28 skips a stage that an argument chooses."""
-    known = {base_images.DEBIAN, base_images.NODE}
+    """Podman knows the short names of these images, and buildah 1.28 skips a stage that an argument chooses."""
+    known = {base_images.DEBIAN, base_images.NODE, base_images.PYTHON}
     text = containerfile.read_text()
     assert f"ARG SUITE={base_images.SUITE}\n" in text
     for base, stage in re.findall(r"^FROM (\S+)(?: AS (\S+))?", text, re.MULTILINE):
@@ -110,7 +110,7 @@ def test_the_engines_image_is_compiled_and_has_no_compiler() -> None:
     assert stages["compiler"][-1].endswith("-m flowplane_engine.compiling")
     assert "COPY --from=compiler /opt/engine /opt/engine" in stages["build"]
     assert stages[""][-2].endswith(f'--version 2>&1 | grep --line-regexp "{COMPILED_LINE}"')
-    assert not {"gcc", "python3-dev"} & set(recipe.packages)
+    assert "gcc" not in recipe.packages
     assert [lock.name for lock in recipe.locks.values()] == ["engine.txt"]
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from django.core.mail import EmailMessage, get_connection
+from django.core.mail import EmailMessage
+from django.core.mail.backends import filebased
 from django.urls import reverse
 from pytest_django.fixtures import Settings
 
@@ -23,9 +24,9 @@ def folder(tmp_path: Path, settings: Settings) -> Path:
 
 def write_mail(folder: Path, subject: str, body: str, to: str = "ada@example.com", date: str = "") -> None:
     """Have Django write a mail into the folder, as it does in the demo."""
-    connection = get_connection("django.core.mail.backends.filebased.EmailBackend", file_path=str(folder))
+    mailer = filebased.EmailBackend(alias="default", file_path=str(folder))
     headers = {"Date": date} if date else {}
-    EmailMessage(subject, body, "flowplane@localhost", [to], headers=headers, connection=connection).send()
+    mailer.send_messages([EmailMessage(subject, body, "flowplane@localhost", [to], headers=headers)])
 
 
 def test_without_a_mailbox_there_is_no_page_and_no_link(client: WebClient, settings: Settings) -> None:
