@@ -53,14 +53,14 @@ class Application(WSGIHandler):
         finally:
             response.close()
 
-    def make_view_atomic(self, view: Callable[..., HttpResponseBase]) -> Callable[..., HttpResponseBase]:
+    def make_view_atomic(self, view: Callable[..., Any]) -> Any:
         """Let the pools defer a view while its transaction can still roll back."""
         if getattr(view, "_non_atomic_requests", None):
             return view
 
         def run_view(*args: Any, **kwargs: Any) -> HttpResponseBase:
             with repeatable():
-                response = view(*args, **kwargs)
+                response: HttpResponseBase = view(*args, **kwargs)
                 if getattr(response, "streaming", False):
                     pools.enter(pools.DOWNLOADS)
                 return response

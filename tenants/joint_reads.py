@@ -11,7 +11,7 @@ from typing import Any
 
 from django.core.exceptions import EmptyResultSet
 from django.db import connection
-from django.db.models import Model, QuerySet
+from django.db.models import FETCH_ONE, Model, QuerySet
 from django.db.models.query import get_related_populators
 
 
@@ -54,8 +54,7 @@ def _fetch_side_by_side(queries: Sequence[tuple[str, Sequence[Any]]]) -> list[tu
 def _build(compiler: Any, rows: list[tuple[Any, ...]]) -> Iterator[Model]:
     positions = compiler.klass_info["select_fields"]
     names = [compiler.select[position][0].target.attname for position in positions]
-    # The stubs describe a later Django.
-    relations = get_related_populators(compiler.klass_info, compiler.select, connection.alias)  # type: ignore[call-arg]
+    relations = get_related_populators(compiler.klass_info, compiler.select, connection.alias, FETCH_ONE)
     for row in compiler.results_iter([rows]):
         instance = compiler.query.model.from_db(connection.alias, names, [row[position] for position in positions])
         for relation in relations:

@@ -16,7 +16,7 @@ from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.account.utils import user_pk_to_url_str
 from django.conf import settings
 from django.core.mail import EmailMessage, mailers
-from django.core.mail.message import sanitize_address
+from django.core.mail.backends import smtp
 from django.db.models import Exists, F, Max, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 from django.template.loader import render_to_string
@@ -248,10 +248,16 @@ def _claim(mail_id: UUID) -> OutgoingMail | None:
     return row if due.update(attempts=F("attempts") + 1, due_at=retry_at) else None
 
 
-def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
+def _is_valid_in_smtp(address: str) -> bool:
     try:
-        sanitize_address(rendered.address, settings.DEFAULT_CHARSET)
+        # This backend never connects. It only knows the rules, whichever one sends the mail.
+        return smtp.EmailBackend(alias="rules", host="").prep_address(address).isascii()
     except ValueError:
+        return False
+
+
+def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
+    if not _is_valid_in_smtp(rendered.address):
         log.warning("mail %s (%s): given up, because its address is not valid in SMTP", row.pk, row.kind)
         return DeliveryResult.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])

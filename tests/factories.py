@@ -128,7 +128,9 @@ def sign_in_with_factor(client: Client, user: User) -> None:
 
 def record_session(client: Client, user: User) -> None:
     """List the client's session, as a real sign-in does. Otherwise every request that is rolled back would do so."""
-    UserSession.objects.create(user=user, session_key=client.session.session_key, ip="127.0.0.1")
+    key = client.session.session_key
+    assert key
+    UserSession.objects.create(user=user, session_key=key, ip="127.0.0.1")
 
 
 def make_closure(**overrides: Any) -> Closure:

@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from functools import cache
-from typing import Any, cast
+from typing import Any, Self, cast
 from uuid import UUID
 
 from django.contrib.postgres.fields import ArrayField
@@ -73,31 +73,31 @@ def has_backup_of_sleep() -> models.Exists:
     return models.Exists(completed.filter(created_at__gte=OuterRef("asleep_since")))
 
 
-class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
+class ClusterQuerySet[Row: Cluster = Cluster](OrganizationQuerySet[Row]):
     """Cluster filters, and the leases that make concurrent reconciliation safe."""
 
     cluster_path = ""
 
-    def live(self) -> ClusterQuerySet:
+    def live(self) -> Self:
         """Exclude soft-deleted rows."""
         return self.filter(deleted_at=None)
 
-    def managed(self) -> ClusterQuerySet:
+    def managed(self) -> Self:
         """Return clusters on Flowplane's own engine; see `releases.is_managed`."""
         return self.live().filter(IS_MANAGED)
 
-    def named(self) -> ClusterQuerySet:
+    def named(self) -> Self:
         """Return clusters that reserve their name within the organization."""
         return self.live().exclude(lifecycle=Lifecycle.DELETED).filter(drill_of=None)
 
-    def counted(self) -> ClusterQuerySet:
+    def counted(self) -> Self:
         """Return clusters that count against the plan's limit.
 
         A cluster stops counting when its deletion is accepted. Restore tests and former engines never count.
         """
         return self.named().filter(IS_MANAGED)
 
-    def backup_overdue(self) -> ClusterQuerySet:
+    def backup_overdue(self) -> Self:
         """Return running clusters that missed a scheduled backup. `newest_at` is their last backup or creation."""
         completed = (
             Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
@@ -110,11 +110,11 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         scheduled = scheduled.exclude(has_backup_of_sleep())
         return scheduled.annotate(newest_at=newest_at).filter(newest_at__lt=Now() - allowed)
 
-    def due(self) -> ClusterQuerySet:
+    def due(self) -> Self:
         """Return live clusters that are due and not leased."""
         return self.live().filter(due_at__lte=Now()).filter(Q(lease_expires_at=None) | Q(lease_expires_at__lte=Now()))
 
-    def leased(self) -> ClusterQuerySet:
+    def leased(self) -> Self:
         """Return clusters that a worker is reconciling."""
         return self.live().filter(lease_expires_at__gt=Now())
 

@@ -114,7 +114,8 @@ def settle_departure(
     Raises `InvalidRequest`, `NotFound`, `NotPermitted`.
     """
     departure = get_departure(actor, departure_id)
-    successor = Membership.objects.for_organization(actor.organization).filter(pk__in=[successor_id]).first()
+    members = Membership.objects.for_organization(actor.organization)
+    successor = members.filter(pk=successor_id).first() if successor_id else None
     if successor is None and (successor_id or keeps_credentials):
         raise InvalidRequest("Choose a member of the organization as the successor.", field="successor_id")
     address = successor.user.email if successor else ""

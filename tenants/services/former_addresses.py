@@ -70,7 +70,8 @@ def record_arrival(
     """
     rows = former_addresses(member.organization_id)
     addresses = addresses_of(member)
-    own = rows.filter(reason__in=LEAVING, account_id__in={member.user_id, former_account_id})
+    accounts = [it for it in (member.user_id, former_account_id) if it]
+    own = rows.filter(reason__in=LEAVING, account_id__in=accounts)
     earlier = set(own.values_list("membership_id", flat=True))
     for row in own.all():
         # A return under one address must not unblock another.

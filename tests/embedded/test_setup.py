@@ -21,16 +21,16 @@ if TYPE_CHECKING:
 @pytest.mark.parametrize(
     ("script", "expected"),
     [
-        *((f"echo {version}", True) for version in ("3 11 0", "3 12 1", "3 14 0", "3 20 0")),
-        *((script, False) for script in ("echo 3 10 13", "echo 3 12 0", "exit 127")),
+        *((f"echo {version}", True) for version in ("3 14 0", "3 15 1", "3 20 0")),
+        *((script, False) for script in ("echo 3 11 2", "echo 3 13 9", "exit 127")),
     ],
 )
-def test_every_python_from_3_11_on_is_supported_if_it_runs(tmp_path: Path, script: str, expected: bool) -> None:
+def test_every_python_from_3_14_on_is_supported_if_it_runs(tmp_path: Path, script: str, expected: bool) -> None:
     assert is_supported(write_script(tmp_path / "python3", script)) is expected
 
 
 def test_an_old_python_finds_the_newest_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    old, _, newest = (write_script(tmp_path / f"python3.{minor}", f"echo 3 {minor} 1") for minor in (10, 11, 17))
+    old, _, newest = (write_script(tmp_path / f"python3.{minor}", f"echo 3 {minor} 1") for minor in (11, 14, 17))
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(sys, "executable", str(old))
     assert find_python() == newest

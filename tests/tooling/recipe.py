@@ -117,9 +117,7 @@ def read_recipe(containerfile: Path) -> Recipe:
             case _:
                 stage.image = _configure(stage, instruction)
     if not re.fullmatch(r"debian:[a-z]+-slim|python:[\d.]+-slim-[a-z]+", stage.base):
-        raise start.error(
-            "the last stage must be based on a slim image of debian or python, which the testbed imitates."
-        )
+        raise start.error("the last stage must be based on a slim image of debian or python.")
     return stage
 
 

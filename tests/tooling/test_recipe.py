@@ -74,7 +74,7 @@ def test_last_stage_has_only_what_it_inherits_or_copies(tmp_path: Path) -> None:
         ("ENV PATH=/opt:$PATH", "$PATH has no value"),
         ("LABEL suite=${OUTSIDE}", "${OUTSIDE} has no value"),
         ("ARG VERSION", "with its default"),
-        ("FROM alpine", "must be based on debian"),
+        ("FROM alpine", "must be based on a slim image"),
     ],
 )
 def test_unsupported_instruction_is_rejected_with_its_line(tmp_path: Path, line: str, message: str) -> None:

@@ -48,7 +48,7 @@ def describe_commands() -> Iterator[str]:
     yield "## Environment"
     yield table(("variable", "meaning"), [(code(name), text) for name, text in VARIABLES.items()])
     yield "## Exit codes"
-    errors = (FlowplaneError, *FlowplaneError.__subclasses__())
+    errors: list[type[FlowplaneError]] = [FlowplaneError, *FlowplaneError.__subclasses__()]
     yield table(
         ("code", "in `flowplane_client.errors`", "meaning"),
         [

@@ -36,8 +36,13 @@ def _answer(text: str, *, is_error: bool = False) -> types.CallToolResult:
     return types.CallToolResult(content=[types.TextContent(type="text", text=text)], is_error=is_error)
 
 
+def _adapt(function: Any) -> TypeAdapter[Any]:
+    """Return what validates a function's arguments and calls it. Pydantic's annotations admit only types."""
+    return TypeAdapter(function)
+
+
 def _describe_process(processes: ProcessTools, name: str, offered: OfferedTool) -> types.Tool:
-    schema = TypeAdapter(processes.bind(name)).json_schema()
+    schema = _adapt(processes.bind(name)).json_schema()
     schema["properties"]["cluster"]["enum"] = offered.clusters
     annotations = types.ToolAnnotations(read_only_hint=True)
     return types.Tool(name=name, description=offered.description, input_schema=schema, annotations=annotations)
@@ -75,7 +80,7 @@ def build_server(
             adapter = adapters[request.name]
         elif allows_changes and "cluster" in arguments:
             # Only the cluster knows its processes.
-            adapter = TypeAdapter(processes.bind(request.name))
+            adapter = _adapt(processes.bind(request.name))
         else:
             return _answer(
                 f"Unknown tool, or a process without its `cluster`. Available: {', '.join(adapters)}.", is_error=True

@@ -160,7 +160,7 @@ def _count_recent_enlargements(row: Cluster) -> int:
     operations = ended.filter(changes__has_any_keys=["disk_mib", "plan_type"])
     # A resize enlarges the volumes before it restarts a node, and its rollback leaves them as they are.
     restarts = OperationStep.objects.filter(operation=OuterRef("pk"), kind__in=_RESTART_STEPS, attempts__gt=0)
-    is_certain = Q(state=OperationState.SUCCEEDED) | Exists(restarts)
+    is_certain = Q(state=OperationState.SUCCEEDED) | Q(Exists(restarts))
     judged = operations.annotate(is_recent=in_window, has_enlarged=is_certain)
     disk_of_size = dict(Size.objects.values_list("pk", "disk_mib"))
     count = 0

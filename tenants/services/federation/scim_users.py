@@ -348,7 +348,9 @@ def _free_address_for(actor: Actor, row: ScimUser, returning_id: UUID | None) ->
 def _record_return(row: ScimUser, member: Membership) -> None:
     """Call `record_arrival` for a user whom the directory may have renamed while they were inactive."""
     rows = former_addresses(row.organization_id)
-    left = rows.filter(account_id__in=[row.user_id], reason__in=LEAVING).exclude(address__in=addresses_of(member))
+    left = rows.filter(account_id__in=[row.user_id] if row.user_id else [], reason__in=LEAVING).exclude(
+        address__in=addresses_of(member)
+    )
     lost = [it.pk for it in left if is_verified_address(row.organization_id, it.address)]
     record_arrival(member, row.address, former_account_id=row.user_id)
     rows.filter(pk__in=lost).update(reason=AddressLoss.RENAMED)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable
     from contextlib import AbstractContextManager
 
-    from flowplane_engine.node.gateway.declaration import Command, Request, Response
+    from flowplane_engine.node.gateway.declaration import Command
     from flowplane_engine.node.gateway.grpc_messages.activations import (
         ActivatedJob,
         ActivatedJobs,
@@ -86,7 +86,7 @@ class Commands:
         """Return the same commands for a limited caller, or with None for the node itself."""
         return replace(self, caller=caller)
 
-    def run(self, command: Command[Request, Response], request: Request) -> Reply[Response]:
+    def run[Request, Response](self, command: Command[Request, Response], request: Request) -> Reply[Response]:
         """Begin a command, and return its reply, which raises `Refused`."""
         if self.caller is not None:
             try:
@@ -126,7 +126,7 @@ class Commands:
         if self.throttle is not None:
             await self.throttle.yield_to_view(None, job_types)
 
-    def _run(self, command: Command[Request, Response], request: Request) -> Reply[Response]:
+    def _run[Request, Response](self, command: Command[Request, Response], request: Request) -> Reply[Response]:
         began_at = time.monotonic()
         if command.timing is not Timing.NONE:
             self.times.count += 1

@@ -21,7 +21,7 @@ from flowplane_engine.support.replies import Reply, begin_reply
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from flowplane_engine.node.gateway.declaration import Command, Request, Response
+    from flowplane_engine.node.gateway.declaration import Command
     from flowplane_engine.node.partitions.node import Node
 
 CALL_TOPIC: Final = "call"
@@ -64,7 +64,7 @@ class Leaders:
         self._router = Router(node)
         self._commands = commands
 
-    def send(self, command: Command[Request, Response], request: Request) -> Reply[Response]:
+    def send[Request, Response](self, command: Command[Request, Response], request: Request) -> Reply[Response]:
         """Run a command at its home. Raises `Refused`, and so may the reply."""
         if command.check is not None:
             return Reply(self._check_and_call(command, request))
@@ -73,11 +73,15 @@ class Leaders:
             return reply
         return Reply(self._call(partition, partial(command.home.choose, self._router, request), command, request))
 
-    async def call_at(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
+    async def call_at[Request, Response](
+        self, partition: int, command: Command[Request, Response], request: Request
+    ) -> Response:
         """Return the response of one partition's leader, waiting for a leader if there is none."""
         return await self._call(partition, partial(int, partition), command, request)
 
-    async def call_once(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
+    async def call_once[Request, Response](
+        self, partition: int, command: Command[Request, Response], request: Request
+    ) -> Response:
         """Like `call_at`, but raise `NotLeader` instead of waiting."""
         replica = self.node.replicas.get(partition)
         if replica is not None and replica.partition.accepts_commands:
@@ -119,7 +123,7 @@ class Leaders:
         reply = self._try_here(call.partition, command, request)
         return reply or Reply(self._run_here(call.partition, command, request))
 
-    def _try_here(
+    def _try_here[Request, Response](
         self, partition: int, command: Command[Request, Response], request: Request
     ) -> Reply[Response] | None:
         """Run a command at once, if this node leads the partition and neither the command nor its home must wait."""
@@ -130,13 +134,15 @@ class Leaders:
             return None
         return try_at_once(replica.partition, command, request)
 
-    async def _check_and_call(self, command: Command[Request, Response], request: Request) -> Response:
+    async def _check_and_call[Request, Response](
+        self, command: Command[Request, Response], request: Request
+    ) -> Response:
         assert command.check is not None
         await command.check(self, request)
         choose = partial(command.home.choose, self._router, request)
         return await self._call(choose(), choose, command, request)
 
-    async def _call(
+    async def _call[Request, Response](
         self, partition: int, choose_again: Callable[[], int], command: Command[Request, Response], request: Request
     ) -> Response:
         deadline = time.monotonic() + LEADER_WAIT_SECONDS
@@ -152,7 +158,9 @@ class Leaders:
                 await asyncio.sleep(_PAUSE_SECONDS)
             partition = choose_again()
 
-    async def _run_here(self, partition: int, command: Command[Request, Response], request: Request) -> Response:
+    async def _run_here[Request, Response](
+        self, partition: int, command: Command[Request, Response], request: Request
+    ) -> Response:
         own = self.node.replicas[partition].partition
         # The leadership may have ended before the task of a forwarded call has begun.
         if not own.accepts_commands:

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from enum import StrEnum
 from functools import cached_property
 from http import HTTPStatus
-from typing import Any, Concatenate, Final, NamedTuple, get_type_hints
+from typing import Any, Concatenate, Final, Generic, NamedTuple, TypeVar, get_type_hints
 
 import msgspec
 
@@ -19,6 +19,11 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Request, Scope, require_any
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Input
+
+# The syntax for type parameters cannot declare a variance, and mypy would infer none here.
+_Request_contra = TypeVar("_Request_contra", contravariant=True)
+_Request = TypeVar("_Request", bound=Request)
+_Handler = TypeVar("_Handler", bound=Callable[..., Any])
 
 
 class Since(NamedTuple):
@@ -148,7 +153,7 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
                 require_any(granted, (further,))
 
 
-class Route[Request](Declaration, frozen=True, kw_only=True, dict=True):
+class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, dict=True):  # noqa: UP046
     """A declaration with its handler, and with what only the handler's process needs to know.
 
     Attributes:
@@ -168,16 +173,16 @@ class Route[Request](Declaration, frozen=True, kw_only=True, dict=True):
         probe: takes the view and the id of the setting that the handler has saved, and tries its server.
     """
 
-    handler: Callable[Concatenate[Request, ...], Any]
-    merge: Callable[[Request, list[Any]], Any] | None = None
-    part: Callable[Concatenate[Request, ...], Any] | None = None
+    handler: Callable[Concatenate[_Request_contra, ...], Any]
+    merge: Callable[[_Request_contra, list[Any]], Any] | None = None
+    part: Callable[Concatenate[_Request_contra, ...], Any] | None = None
     part_type: Any = Any
     is_strict: bool = False
     changes_all_cells: bool = False
     reveals_secret: bool = False
     may_scan: bool = False
-    prepare: Callable[[Request], Iterable[None]] | None = None
-    refresh: Callable[[Request], Awaitable[None]] | None = None
+    prepare: Callable[[_Request_contra], Iterable[None]] | None = None
+    refresh: Callable[[_Request_contra], Awaitable[None]] | None = None
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK
@@ -193,13 +198,13 @@ class Route[Request](Declaration, frozen=True, kw_only=True, dict=True):
         """The handler's annotations."""
         return get_type_hints(self.handler, include_extras=True)
 
-    def choose_handler(self, *, is_part: bool) -> Callable[Concatenate[Request, ...], Any]:
+    def choose_handler(self, *, is_part: bool) -> Callable[Concatenate[_Request_contra, ...], Any]:
         """Return the function that gives the whole result, or one cell's part of it."""
         if is_part and self.part is not None:
             return self.part
         return self.handler
 
-    def run[Input: Request](self: Route[Input], request: Input, *, is_part: bool = False) -> Any:
+    def run(self: Route[_Request], request: _Request, *, is_part: bool = False) -> Any:
         """Check a request below /view/v1, and return the handler's result. Raises `Refused`."""
         self.check_scopes(request.scopes)
         given = {"query": request.read_query(self.types.get("query", Input))}
@@ -209,7 +214,7 @@ class Route[Request](Declaration, frozen=True, kw_only=True, dict=True):
         return handler(request, **{name: value for name, value in given.items() if name in self.types})
 
 
-class Router[Request]:
+class Router(Generic[_Request_contra]):  # noqa: UP046
     """Collects the routes of one module. Its options are the attributes of `Route`, and apply to all those routes.
 
     By default, a GET below /view/v1 needs the scope for reading. Any other method there needs the scope for writing,
@@ -225,21 +230,21 @@ class Router[Request]:
         process: Process = Process.VIEW,
         **options: Any,
     ) -> None:
-        self.routes: tuple[Route[Request], ...] = ()
+        self.routes: tuple[Route[_Request_contra], ...] = ()
         self._options = {"since": since, "dialect": dialect, "process": process, **options}
 
-    def __call__[Handler: Callable[..., Any]](
-        self, method: str, path: str, **options: Any
-    ) -> Callable[[Handler], Handler]:
+    def __call__(self, method: str, path: str, **options: Any) -> Callable[[_Handler], _Handler]:
         """Return a decorator that declares a route."""
 
-        def declare(handler: Handler) -> Handler:
+        def declare(handler: _Handler) -> _Handler:
             self.add(method, path, handler, **options)
             return handler
 
         return declare
 
-    def add(self, method: str, path: str, handler: Callable[Concatenate[Request, ...], Any], **options: Any) -> None:
+    def add(
+        self, method: str, path: str, handler: Callable[Concatenate[_Request_contra, ...], Any], **options: Any
+    ) -> None:
         """Declare a route."""
         options = self._options | options
         if options.get("merge"):

@@ -6,7 +6,7 @@ import re
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, Protocol, Self, TypeAlias
+from typing import TYPE_CHECKING, Final, Generic, Protocol, Self, TypeAlias, TypeVar
 
 import msgspec
 
@@ -82,8 +82,13 @@ class ReadSide(Protocol):
         """Return what is stuck in this cell, also outside of instances."""
 
 
+_Result = TypeVar("_Result")
+# The syntax for type parameters cannot declare a variance, and mypy would infer none here.
+_View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
+
+
 @dataclass(frozen=True, slots=True)
-class FeatureRequest[View: ReadSide](Request):
+class FeatureRequest(Request, Generic[_View_co]):  # noqa: UP046
     """A request that the view answers.
 
     Attributes:
@@ -95,7 +100,7 @@ class FeatureRequest[View: ReadSide](Request):
         reader: the connection to use in place of the view's own.
     """
 
-    view: View
+    view: _View_co
     now: int
     if_match: tuple[str, ...] | None = ()
     token_version: int = 0
@@ -121,14 +126,14 @@ class FeatureRequest[View: ReadSide](Request):
         """The view's file."""
         return self.reader or self.view.database
 
-    async def scan[Result](self, read: Callable[[Self], Result]) -> Result:
+    async def scan(self, read: Callable[[Self], _Result]) -> _Result:
         """Run a function that only reads `database`, in another thread if it overruns its turn. Raises `Refused`."""
         route = self.call and (self.call.rest_route or self.call.path.partition("/")[0])
         # Requests that differ only in their values are one kind.
         kind = route, *self.parameters, *_MEMBER.findall(self.body[:1000])
         return await self.view.scans.run(lambda reader: read(replace(self, reader=reader)), kind)
 
-    def run_in_turn[Result](self, read: Callable[[Self], Result]) -> Result:
+    def run_in_turn(self, read: Callable[[Self], _Result]) -> _Result:
         """Run the part of a scan that needs the view's own thread, such as reading the state of exports."""
         if self.database is self.view.database:
             return read(self)

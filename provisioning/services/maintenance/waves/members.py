@@ -34,7 +34,7 @@ UNOBSERVED = "Its state is not known."
 _Row = Any
 _Verdict = tuple[str, str]
 _IS_UPGRADED = Q(maintenance__state=MaintenanceState.COMPLETED)
-_FACTS = {
+_FACTS: dict[str, Any] = {
     "release": F("cluster__release"),
     "lifecycle": F("cluster__lifecycle"),
     "pause_reason": F("cluster__pause_reason"),

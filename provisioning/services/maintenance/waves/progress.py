@@ -137,7 +137,7 @@ def _announce(upgrade: FleetUpgrade, now: datetime) -> int:
     # A second attempt needs no second notice.
     upgrades = PendingMaintenance.objects.filter(kind=MaintenanceKind.UPGRADE, created_at__gte=upgrade.created_at)
     failed = upgrades.filter(cluster=OuterRef("cluster"), target=OuterRef("target"), state=MaintenanceState.FAILED)
-    repeated = upgrades.filter(Exists(failed), pk__in=[it.maintenance_id for it in announced])
+    repeated = upgrades.filter(Exists(failed), pk__in=[it.maintenance_id for it in announced if it.maintenance_id])
     repeated.update(not_before=Subquery(failed.order_by("created_at").values("not_before")[:1]))
     return len(announced)
 
