@@ -93,7 +93,7 @@ class OpenEnum(StrEnum):
         return unknown
 
     def __reduce_ex__(self, protocol: object) -> tuple[type[Self], tuple[str]]:
-        # Debian 12's Python 3.11.2 copies a member by its name, which an unknown value lacks.
+        # A member is restored by its value, because an unknown one has no name in the class.
         return type(self), (self.value,)
 
 

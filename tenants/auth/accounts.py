@@ -101,6 +101,12 @@ class AccountAdapter(DefaultAccountAdapter):
                     return reverse("admin:index")
         return super().get_login_redirect_url(request)
 
+    def is_reauthentication_required(self, *, app: str, **kwargs: Any) -> bool:
+        """Ask nothing of an account with only company sign-in, which could otherwise never add a second factor."""
+        if not super().get_reauthentication_methods(self.request.user):
+            return False
+        return bool(super().is_reauthentication_required(app=app, **kwargs))
+
     def get_reauthentication_methods(self, user: AbstractBaseUser | AnonymousUser) -> list[dict[str, Any]]:
         """Leave out the password while a session has to show the second factor."""
         methods: list[dict[str, Any]] = super().get_reauthentication_methods(user)

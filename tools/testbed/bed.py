@@ -10,8 +10,6 @@ Only the control groups and the state folder need explicit cleanup.
 from __future__ import annotations
 
 import contextlib
-import ctypes
-import ctypes.util
 import json
 import os
 import shutil
@@ -35,8 +33,7 @@ if TYPE_CHECKING:
 
 DEFAULT_HOME = Path("/tmp/flowplane-testbed")
 MARKER = ".flowplane-testbed"
-CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWNET = 0x00020000, 0x20000000, 0x40000000
-NAMESPACES = {"net": CLONE_NEWNET, "mnt": CLONE_NEWNS, "pid": CLONE_NEWPID}
+NAMESPACES = {"net": os.CLONE_NEWNET, "mnt": os.CLONE_NEWNS, "pid": os.CLONE_NEWPID}
 CONTROL_GROUPS = Path("/sys/fs/cgroup")
 # Four times the default CPU weight. By default a whole group weighs as much as one process: next to two busy host
 # processes, all pods together would get a third of a core, and their probes and engines would time out.
@@ -139,7 +136,7 @@ class Bed:
         cwd = Path.cwd()
         handles = {name: os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY | os.O_CLOEXEC) for name in NAMESPACES}
         for name, handle in handles.items():
-            _system_call("setns", handle, NAMESPACES[name])
+            os.setns(handle, NAMESPACES[name])
             os.close(handle)
         # Entering a mount namespace resets the working directory.
         os.chdir(cwd)
@@ -187,7 +184,7 @@ class Bed:
             with contextlib.suppress(BaseException):
                 os.close(reader)
                 os.setsid()
-                _system_call("unshare", CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWNET)
+                os.unshare(os.CLONE_NEWNS | os.CLONE_NEWPID | os.CLONE_NEWNET)
                 init_pid = os.fork()
                 if init_pid == 0:
                     self._become_init(writer)
@@ -295,14 +292,6 @@ def _mount_private_subfolders(folder: Path, names: Sequence[str]) -> None:
 
 def _mount(*arguments: str) -> None:
     run(["mount", *arguments], purpose=f"mount {' '.join(arguments)}", cwd=Path("/"))
-
-
-def _system_call(name: str, *arguments: int) -> None:
-    # `os` has setns and unshare from Python 3.12 on, and Debian 12 has 3.11.
-    library = ctypes.CDLL(ctypes.util.find_library("c"), use_errno=True)
-    if getattr(library, name)(*arguments) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"{name}: {os.strerror(number)}")
 
 
 def _start_time(pid: int) -> str | None:

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.product
 
 @pytest.fixture
 def tls(tmp_path, monkeypatch):
-    """Return a server's context, and give this Python the default of 3.13."""
+    """Return a server's context."""
     request = "openssl req -x509 -newkey ed25519 -nodes"
     for options in (
         "-subj /CN=authority -keyout ca.key -out ca.pem",
@@ -26,12 +26,6 @@ def tls(tmp_path, monkeypatch):
     ):
         subprocess.run(f"{request} {options}".split(), cwd=tmp_path, check=True, capture_output=True)
 
-    def create_strict(*args, create=ssl.create_default_context, **options):
-        context = create(*args, **options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", create_strict)
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     server.load_cert_chain(tmp_path / "cert.pem", tmp_path / "key.pem")

@@ -3,11 +3,9 @@
 import ssl
 import subprocess
 import threading
-from types import SimpleNamespace
 
 import pytest
 import yaml
-from urllib3.util import ssl_
 
 from provisioning.backends.engine import tls
 from provisioning.backends.engine.stores.store_connections import StoreConnections
@@ -20,8 +18,6 @@ pytestmark = pytest.mark.product
 
 @pytest.fixture
 def port(tmp_path, monkeypatch):
-    # This is how urllib3 decides on strict checks.
-    monkeypatch.setattr(ssl_, "sys", SimpleNamespace(version_info=(3, 13)))
     command = (
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ca -keyout ca.key -out ca.pem"
     )

@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     # The state changes of a step, run after everything is evaluated.
     Action: TypeAlias = Callable[[], None]
 
-# In Python 3.11, reading an enum's member costs as much as a call.
+# A constant is faster to read than an enum's member.
 _BEGIN = Step.BEGIN
 _FINISH = Step.FINISH
 

@@ -72,7 +72,7 @@ MAX_MESSAGE_LENGTH = 10_000
 # This bounds the cost of a step. Further instances of a gateway are checked when earlier ones have ended.
 _MAX_SEARCHED_JOINS = 16
 _LARGE_WRITE_BYTES = 64 * 1024
-# In Python 3.11, reading an enum's member costs as much as a call.
+# A constant is faster to read than an enum's member.
 _PASS = Behavior.PASS
 _BEGIN = Step.BEGIN
 _FINISH = Step.FINISH

@@ -29,7 +29,7 @@ _REQUEST_LINE: Final = re.compile(
 )
 _LENGTH: Final = re.compile(rb"\r\n[Cc]ontent-[Ll]ength: ([0-9]{1,10})\r\n")
 _NO_BODY: Final = frozenset({HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED})
-# Python 3.11 is slow to look up the member of an enumeration.
+# A constant is faster to read than an enum's member.
 _OK_STATUS: Final = HTTPStatus.OK
 _NO_CONTENT_STATUS: Final = HTTPStatus.NO_CONTENT
 _NO_CONTENT: Final = b"HTTP/1.1 204 No Content\r\n\r\n"

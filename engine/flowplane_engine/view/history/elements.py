@@ -32,7 +32,7 @@ MAX_BUSINESS_ID_LENGTH: Final = 1000
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
-# In Python 3.11, reading an enum's member costs as much as a call.
+# A constant is faster to read than an enum's member.
 _TERMINATED = e.Exit.TERMINATED
 _KEPT = e.Exit.KEPT
 _PROCESS = Role.PROCESS

@@ -11,7 +11,6 @@ _PYTHON_TRACE: Final = "Traceback"
 _FRAME: Final = re.compile(
     r'\s+at (?!least |most )|at \S+ ?\(|\s*(File "|\.\.\. \d+ |#\d+ |goroutine \d|Traceback( \(|:?$))|\t/'
 )
-# Python 3.11.2 ends a possessive group at the wrong place.
 _WORD: Final = re.compile(r"\w++(?:(?:[-.@+]|(?<=\d)[:,](?=\d))\w++)*")
 _VARIES: Final = re.compile(r"[\d@]")
 _CODE: Final = re.compile(r"(E|ERR|ERROR|ORA|SQL|HTTP)[-_]?\d{1,5}|.*(Error|Exception)")

@@ -146,7 +146,6 @@ class StoreClient:
     def __init__(self, settings: BackupStore, timeout: urllib3.Timeout = TIMEOUT) -> None:
         self._settings = settings
         self._timeout = timeout
-        self._known_versioning: _Versioning | None = None
 
     def ensure_bucket(self) -> None:
         """Create the bucket if it is missing. Takes one request, or two the first time."""
@@ -374,12 +373,10 @@ class StoreClient:
     def _lists_versions(self) -> bool:
         return self._versioning is _Versioning.ON
 
-    @property
+    @cached_property
     def _versioning(self) -> _Versioning:
         """Whether the bucket has versions. Versioning can be turned on at any time, so a client serves one task."""
-        # Not `cached_property`: in Python 3.11, all clients would wait for the one that is asking.
-        self._known_versioning = self._known_versioning or self._ask_versioning()
-        return self._known_versioning
+        return self._ask_versioning()
 
     @property
     def _generations(self) -> Generations:

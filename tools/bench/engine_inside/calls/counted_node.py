@@ -29,8 +29,6 @@ REPORT_FILE = "calls.json"
 REPORT_SIGNAL = signal.SIGUSR1
 STOP_CLOCKS_SIGNAL = signal.SIGUSR2
 _PACKAGES = "flowplane_engine", "flowplane_shared"
-# These are no longer calls in Python 3.12, and all versions must give the same count.
-_INLINED = "<listcomp>", "<dictcomp>", "<setcomp>"
 # What a node still does after its last response takes a few turns of the event loop.
 _SETTLING_TURNS = 20
 # An order may wait for a shorter timer, as for its group commit. The longer ones are periodic work and time limits.
@@ -73,7 +71,7 @@ class _Profiler:
         by_function: Counter[str] = Counter()
         for key, calls in self._calls.copy().items():
             code = self._codes[key]
-            if code.co_filename.startswith(folders) and code.co_name not in _INLINED:
+            if code.co_filename.startswith(folders):
                 by_function[f"{code.co_filename.removeprefix(prefix)}:{code.co_qualname}"] += calls
         unfinished = self._report.with_suffix(".new")
         unfinished.write_text(json.dumps(by_function))
