@@ -7,7 +7,7 @@ import html
 import json
 import re
 from collections import Counter
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, quote_plus
 
@@ -45,6 +45,9 @@ _SETTING_ENDING: Final = re.compile(
 )
 # As in TOKEN_ENDPOINT.
 _ADDRESS_WORDS: Final = ("endpoint", "id", "path", "uri", "url")
+# A text may itself be JSON, which can spell any character in this way. Two surrogates are one character.
+_JSON_ESCAPE: Final = re.compile(r'\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})|\\u[0-9a-fA-F]{4}|\\["\\/bfnrt]')
+_CHARACTER: Final = re.compile(f"{_JSON_ESCAPE.pattern}|.", re.DOTALL)
 _MAX_LISTED_PLACES: Final = 20
 _MAX_PATH_LENGTH: Final = 200
 _MAX_FILLED_CHARACTERS: Final = 1024 * 1024
@@ -138,6 +141,10 @@ class Vault:
         """Return a part of a message without secrets. Raises `EvaluationError` if it is nested too deeply."""
         content = encode_json(value)
         present = [it for it in self._hidden if encode_json(it)[1:-1] in content]
+        if self._hidden and b"\\\\" in content:
+            # The first pass takes back the encoding above.
+            unescaped = _unescape(_unescape(content.decode()))
+            present += [it for it in self._hidden if it in unescaped]
         if present:
             return self._mask(value, re.compile(_make_pattern(present)), part, part)
         return value
@@ -160,7 +167,7 @@ class Vault:
         if isinstance(value, dict):
             masked = {}
             for key, item in value.items():
-                name = pattern.sub(_MASK, key)
+                name = self._mask_escaped(pattern.sub(_MASK, key), pattern, part, path)
                 self._record(pattern.findall(key), part, f"{path}.{name}")
                 masked[name] = self._mask(item, pattern, part, f"{path}.{name}")
             return masked
@@ -168,11 +175,24 @@ class Vault:
             return [self._mask(item, pattern, part, f"{path}[{number}]") for number, item in enumerate(value, 1)]
         if isinstance(value, str):
             self._record(pattern.findall(value), part, path)
-            return pattern.sub(_MASK, value)
+            return self._mask_escaped(pattern.sub(_MASK, value), pattern, part, path)
         if type_name(value) == "number" and pattern.fullmatch(as_text(value)):
             self._record([as_text(value)], part, path)
             return _MASK
         return value
+
+    def _mask_escaped(self, text: str, pattern: re.Pattern[str], part: str, path: str) -> str:
+        """Mask the secrets that would appear if a text were read as JSON, and leave its other escapes as they are."""
+        if "\\" not in text:
+            return text
+        matches = list(pattern.finditer(_unescape(text)))
+        if not matches:
+            return text
+        self._record([it[0] for it in matches], part, path)
+        characters = _CHARACTER.findall(text)
+        for match in matches:
+            characters[match.start() : match.end()] = [_MASK, *[""] * (len(match[0]) - 1)]
+        return "".join(characters)
 
     def _record(self, texts: Iterable[str], part: str, path: str) -> None:
         for text in texts:
@@ -180,6 +200,15 @@ class Vault:
                 self.masked_parts.add(MaskedPart(name, part))
             if len(self._masked_paths) < _MAX_LISTED_PLACES:
                 self._masked_paths[name, path[:_MAX_PATH_LENGTH]] = None
+
+
+def _unescape(text: str) -> str:
+    return _JSON_ESCAPE.sub(lambda found: _decode_escape(found[0]), text)
+
+
+@lru_cache(maxsize=256)
+def _decode_escape(escape: str) -> str:
+    return str(json.loads(f'"{escape}"'))
 
 
 def _names_credential(name: str) -> bool:

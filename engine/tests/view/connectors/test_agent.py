@@ -384,6 +384,23 @@ def test_secrets_reach_the_server_but_never_the_conversation(scenario, chat):
     assert secrets["KEY"]["maskings"][0]["element_id"] == "assistant"
 
 
+@pytest.mark.parametrize("count", [1, len(SECRET)])
+def test_a_secret_that_an_answer_spells_with_escapes_is_masked(scenario, chat, count):
+    escaped = "".join(f"\\u{ord(it):04X}" for it in SECRET[:count]) + SECRET[count:]
+    text = f'{{"{escaped}": "\\ud83d\\ude00\\n{escaped}\\u00e4", "pin": 1.2345678e7}}'
+    scenario.store_secret("PIN", "12345678")
+    url = chat.script(answer(call("find_order", f'{{"number": "{escaped}')), answer(text))
+
+    scenario.begin(agent(url, inputs=WITH_KEY | {"data.response.format.parseJson": "=true"}))
+
+    assert scenario.result == {
+        "responseText": text.replace(escaped, "***"),
+        "responseJson": {"***": "\U0001f600\n***ä", "pin": "***"},
+    }
+    (shown,) = scenario.ask(f"instances/{scenario.key}/conversations")["items"]
+    assert shown["messages"][2]["tool_calls"][0]["arguments"] == '{"number": "***'
+
+
 def test_the_history_shows_the_conversation_to_those_who_may_read_variables(scenario, chat):
     scenario.begin(agent(chat.script(answer(FIND, call("unknown", {})), answer(ASK))))
     path = f"instances/{scenario.key}"

@@ -42,6 +42,7 @@ from flowplane_engine.view.connectors.jobs import ConnectorJob, Failure, JobRepo
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.connectors.rest_client import RestClient
+    from flowplane_engine.view.connectors.vault import Vault
     from flowplane_engine.view.node_client.client import NodeClient
 
 _RESPONSE_VARIABLE: Final = "agent"
@@ -111,7 +112,7 @@ class AgentJob(ConnectorJob):
         written: Json = {CONTEXT_VARIABLE: conversation.encode(), RESULTS_VARIABLE: []}
         if elements:
             return _make_completion(written, activateElements=elements, isCancelRemainingInstances=must_cancel)
-        response = _describe_response(answer, conversation, inputs)
+        response = _describe_response(answer, conversation, inputs, self._vault)
         written[_RESPONSE_VARIABLE] = response
         return self._handle_error(response, {}, None) or _make_completion(
             written, isCompletionConditionFulfilled=True, isCancelRemainingInstances=must_cancel
@@ -223,13 +224,14 @@ def _name_calls(calls: list[ToolCall], conversation: Conversation) -> None:
         used.add(call.id)
 
 
-def _describe_response(answer: Answer, conversation: Conversation, inputs: AgentInputs) -> Json:
+def _describe_response(answer: Answer, conversation: Conversation, inputs: AgentInputs, vault: Vault) -> Json:
     """Return the agent's result, with the members of Camunda's documentation. Raises `AgentFailed`."""
     text = answer.message.text
     response: Json = {} if inputs.wants_json else {"responseText": text}
     if inputs.wants_json or inputs.tries_json:
         with suppress(EvaluationError, RecursionError):
-            response["responseJson"] = decode_json(_CODE_FENCE.sub("", text.strip()).encode())
+            # The values are masked again, because JSON has several spellings for each.
+            response["responseJson"] = vault.mask(decode_json(_CODE_FENCE.sub("", text.strip()).encode()))
     if not response:
         raise AgentFailed(AgentErrorCode.NO_JSON, "The chat model's answer is not valid JSON.", is_retryable=True)
     if inputs.includes_message:
