@@ -39,6 +39,7 @@ from flowplane_engine.core.variables.output_collections import list_results, pla
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.core.waits.catching import is_interrupted
 from flowplane_engine.core.waits.conditions import holds
+from flowplane_engine.languages.bpmn.agent_settings import CALL_RESULT_VARIABLE, CALL_VARIABLE, ELEMENTS_VARIABLE
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -56,7 +57,6 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import AdHoc, Element
     from flowplane_engine.languages.feel import Context
 
-ELEMENTS_VARIABLE = "adHocSubProcessElements"
 # A collection up to this size is written as a whole, which needs no higher data format.
 _SMALL_COLLECTION_BYTES = 1024
 
@@ -121,6 +121,8 @@ class AdHocSubprocesses:
         if settings.own_result_name and settings.own_result_name not in self._state.open_scopes.read_fields(flow):
             # Like a flow, an event subprocess without a result must not report an outer variable.
             outputs = {settings.own_result_name: None, **outputs}
+        if settings.agent_names:
+            outputs = self._hide_outer_call(instance, flow, outputs)
         context.variables = add_variables(context.variables, outputs)
         result = encode_json(settings.result.evaluate(context))
         variables = encode_json({settings.results_name: list_results(instance, result)})
@@ -136,6 +138,18 @@ class AdHocSubprocesses:
         tokens.written_bytes += len(variables)
         tokens.changes.note_update(instance, settings.results_name)
         tokens.emit(VariableAppended(instance.key, settings.results_name, result))
+
+    def _hide_outer_call(
+        self, instance: ElementInstance, flow: ElementInstance, outputs: dict[str, Any]
+    ) -> dict[str, Any]:
+        """Return outputs with which a flow cannot report the call or the result of an agent around its own."""
+        own = self._state.open_scopes.read_fields(flow)
+        if CALL_RESULT_VARIABLE not in own and CALL_RESULT_VARIABLE in _settings(instance).local_names:
+            outputs = {CALL_RESULT_VARIABLE: None, **outputs}
+        # An event answers no call, whatever its payload has.
+        if CALL_VARIABLE not in own or flow.element is not instance.element.body:
+            outputs = {**outputs, CALL_VARIABLE: None}
+        return outputs
 
     def _can_append(self, instance: ElementInstance, name: str) -> bool:
         """Return whether the log needs only the next result. The whole list each time would take quadratic space."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.variables.output_collections import name_collection, plan_replacement
 from flowplane_engine.core.variables.scopes import ancestors_of, scopes_of, undoes_as_camunda7
+from flowplane_engine.languages.bpmn.agent_settings import CALL_VARIABLE
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
@@ -33,6 +34,7 @@ def distribute(
 
     A completed subprocess that is being compensated passes its variables on, since it could not keep them for the
     instance. By Camunda 7's rules, it does not.
+    Nothing inside an AI agent changes the agent's variables: see docs/design/view-features.md#agents.
     `differs` tells a result from a value that a worker or a called process has only sent back.
     """
     for scope in scopes_of(instance):
@@ -45,8 +47,14 @@ def distribute(
             present = open_scopes.read_fields(scope)
             new = split(patch)
             claimed: Collection[str] = ()
-            if source != FROM_CLIENT:
-                claimed = _list_result_names(scope)
+            if around.behavior is _AD_HOC:
+                claimed = _list_result_names(scope, source)
+            settings = scope.element.ad_hoc
+            if settings is not None and settings.agent_names and _comes_from_inside(scope, instance, source):
+                # A flow has the id of its call, by which the agent recognizes the result.
+                fixed: Collection[str] = (CALL_VARIABLE,) if scope.element.body is None else settings.agent_names
+                new = {name: value for name, value in new.items() if name not in fixed}
+                patch = join(new)
             collection = name_collection(scope) or None
             local = {
                 name: value for name, value in new.items() if name in present or name in claimed or name == collection
@@ -63,12 +71,20 @@ def distribute(
                 yield scope, join(local)
 
 
-def _list_result_names(scope: ElementInstance) -> Collection[str]:
+def _comes_from_inside(scope: ElementInstance, instance: ElementInstance, source: int) -> bool:
+    """Return whether a write is that of an element within a scope, or that of a client at such an element."""
+    return not scope.is_compensating and (instance is not scope or source not in (FROM_CLIENT, scope.key))
+
+
+def _list_result_names(scope: ElementInstance, source: int) -> Collection[str]:
     """Return the variables that stay in a flow or an event subprocess of an ad hoc subprocess."""
     around = scope.element.scope
-    if around is None or around.ad_hoc is None or around.behavior is not _AD_HOC or scope.is_compensating:
+    if around is None or around.ad_hoc is None or scope.is_compensating:
         return ()
-    return {*around.ad_hoc.local_names, around.ad_hoc.own_result_name} - {""}
+    settings = around.ad_hoc
+    if source == FROM_CLIENT:
+        return settings.kept_names
+    return {*settings.local_names, *settings.kept_names, settings.own_result_name} - {""}
 
 
 def check_collections(open_scopes: OpenScopes, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:

@@ -19,6 +19,13 @@ PROVIDER: Final = "openaiCompatible"
 STORAGE: Final = "in-process"
 CONTEXT_VARIABLE: Final = "agentContext"
 RESULTS_VARIABLE: Final = "toolCallResults"
+ELEMENTS_VARIABLE: Final = "adHocSubProcessElements"
+RESPONSE_VARIABLE: Final = "agent"
+CALL_VARIABLE: Final = "toolCall"
+CALL_RESULT_VARIABLE: Final = "toolCallResult"
+INPUT_VARIABLES: Final = ("provider", "data", CONTEXT_VARIABLE)
+# The response counts, because the next entry into the agent may take its conversation from there.
+OWN_VARIABLES: Final = frozenset({*INPUT_VARIABLES, RESULTS_VARIABLE, ELEMENTS_VARIABLE, RESPONSE_VARIABLE})
 # An element with this property is a client of MCP or A2A, which stands for the tools of another server.
 GATEWAY_PROPERTY: Final = "io.camunda.agenticai.gateway.type"
 
@@ -30,6 +37,32 @@ def is_agent(xml: XmlElement) -> bool:
     """Return whether an element has the agent's job type."""
     job = document.extension(xml, "taskDefinition")
     return job is not None and document.attribute(job, "type") == AGENT_TYPE
+
+
+def may_be_agent(xml: XmlElement) -> bool:
+    """Return whether an ad hoc subprocess can get the agent's job type, perhaps from an expression."""
+    job = document.extension(xml, "taskDefinition")
+    job_type = "" if job is None else document.attribute(job, "type")
+    return AGENT_TYPE in job_type or (job_type.startswith("=") and not find_structural_fault(xml))
+
+
+def has_input(xml: XmlElement, name: str) -> bool:
+    """Return whether an element's input mappings give it a variable of its own."""
+    return any(target.partition(".")[0] == name for target in _read_inputs(xml))
+
+
+def list_inherited_inputs(xml: XmlElement) -> Iterator[str]:
+    """Yield the inputs of an agent that the agents inside it take over."""
+    for inner in filter(may_be_agent, document.descendants(xml, "adHocSubProcess")):
+        sources = " ".join(it for it in _read_inputs(inner).values() if it.startswith("="))
+        for name in INPUT_VARIABLES:
+            if not has_input(inner, name) or re.search(rf"(?<![\w.]){name}\b(?!\s*:)", sources):
+                yield name
+
+
+def _read_inputs(xml: XmlElement) -> dict[str, str]:
+    mappings = document.extensions(xml, "ioMapping", "input")
+    return {document.attribute(it, "target"): document.attribute(it, "source") for it in mappings}
 
 
 def find_structural_fault(xml: XmlElement) -> str:
@@ -51,10 +84,7 @@ def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
         yield f"is not offered to the chat model, because the built-in agent has no MCP or A2A tools ({gateway[:100]})"
     if not is_agent(xml):
         return
-    inputs = {
-        document.attribute(mapping, "target"): document.attribute(mapping, "source")
-        for mapping in document.extensions(xml, "ioMapping", "input")
-    }
+    inputs = _read_inputs(xml)
     yield from (f"will get an incident, because it {fault}" for fault in _list_faults(xml, inputs))
     if inputs.get("data.userPrompt.documents", "").strip("= ") not in ("", "[]", "null"):
         yield "gets an incident whenever its prompt has documents, which the built-in agent cannot send"

@@ -213,6 +213,8 @@ class AdHoc:
         local_names: the variables that `result` reads, and that therefore stay in the flow that writes them.
         elements: those that can be activated, by id.
         description: those without an incoming flow, as JSON for whoever chooses among them.
+        agent_names: the variables of an AI agent, which nothing inside it can change. Without an agent, there are none.
+        kept_names: those of them that stay in the flow that writes them. The others are dropped.
     """
 
     element_ids: Expression
@@ -225,6 +227,8 @@ class AdHoc:
     local_names: frozenset[str] = frozenset()
     elements: dict[str, Element] = field(default_factory=dict)
     description: bytes = b"[]"
+    agent_names: frozenset[str] = frozenset()
+    kept_names: frozenset[str] = frozenset()
 
 
 @dataclass(slots=True, eq=False, repr=False)

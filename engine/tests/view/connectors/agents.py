@@ -30,8 +30,8 @@ ASK_CLERK = user_task(
 )
 
 
-def agent(url, *tools, inputs=None, element_id="assistant", **options):
-    """Return an agent with the settings that Camunda's element template writes."""
+def agent(url, *tools, inputs=None, element_id="assistant", without="", **options):
+    """Return an agent with the settings that Camunda's element template writes, except those of one variable."""
     settings = {
         "provider.type": "openaiCompatible",
         f"{SERVER}.endpoint": url,
@@ -48,6 +48,7 @@ def agent(url, *tools, inputs=None, element_id="assistant", **options):
         "data.response.includeAssistantMessage": "=false",
         "data.response.includeAgentContext": "=false",
     }
+    settings = {target: source for target, source in settings.items() if target.partition(".")[0] != without}
     template = {
         "results": "toolCallResults",
         "result": "={id: toolCall._meta.id, name: toolCall._meta.name, content: toolCallResult}",
@@ -108,6 +109,10 @@ class AgentScenario(ConnectorScenario):
     @property
     def messages(self):
         return [it.message for it in self.incidents()]
+
+    def find_key(self, element_id):
+        (key,) = [key for key, it in self.engine.state.instances.items() if it.element.id == element_id]
+        return key
 
     def run_agents(self):
         """Do the agents' jobs until none is ready."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn import agent_settings, document
 from flowplane_engine.languages.bpmn.graph import AdHoc, Behavior
 from flowplane_engine.languages.bpmn.reading.activities import find_result_variable, read_task_definition
 from flowplane_engine.languages.feel import encode_json
@@ -41,6 +41,12 @@ def read_ad_hoc(source: Source, xml: XmlElement, outputs: list[Mapping]) -> AdHo
     # These expressions cannot see into a flow, so their variables must leave it.
     outer_expressions = filter(None, [completion_condition, *(mapping.source for mapping in outputs)])
     local_names = find_variables(result).difference([results_name], *map(find_variables, outer_expressions))
+    agent_names: frozenset[str] = frozenset()
+    kept_names: frozenset[str] = frozenset()
+    if agent_settings.may_be_agent(xml):
+        agent_names = agent_settings.OWN_VARIABLES
+        # In a flow, a tool's value would hide the one that an inner agent is meant to get.
+        kept_names = agent_names.difference(agent_settings.list_inherited_inputs(xml))
     return AdHoc(
         worker=worker,
         element_ids=source.read_expression(xml, "an active elements collection", element_ids or "[]"),
@@ -50,6 +56,8 @@ def read_ad_hoc(source: Source, xml: XmlElement, outputs: list[Mapping]) -> AdHo
         results_name=results_name,
         result=result,
         own_result_name=find_result_variable(result),
+        agent_names=agent_names,
+        kept_names=kept_names,
     )
 
 

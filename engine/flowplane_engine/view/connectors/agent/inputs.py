@@ -6,8 +6,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.core.execution.ad_hoc import ELEMENTS_VARIABLE
-from flowplane_engine.languages.bpmn.agent_settings import CONTEXT_VARIABLE, PROVIDER, RESULTS_VARIABLE, STORAGE
+from flowplane_engine.languages.bpmn.agent_settings import (
+    CONTEXT_VARIABLE,
+    ELEMENTS_VARIABLE,
+    INPUT_VARIABLES,
+    PROVIDER,
+    RESULTS_VARIABLE,
+    STORAGE,
+)
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.view.connectors.agent.conversation import Conversation, decode_conversation
 from flowplane_engine.view.connectors.content import is_true, read_context, to_text
@@ -16,7 +22,7 @@ from flowplane_engine.view.connectors.errors import Unusable
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
 
-VARIABLES: Final = ("provider", "data", CONTEXT_VARIABLE, RESULTS_VARIABLE, ELEMENTS_VARIABLE)
+VARIABLES: Final = (*INPUT_VARIABLES, RESULTS_VARIABLE, ELEMENTS_VARIABLE)
 MAX_MODEL_CALLS: Final = 1000
 _DEFAULT_MODEL_CALLS: Final = 10
 _DEFAULT_WINDOW_SIZE: Final = 20

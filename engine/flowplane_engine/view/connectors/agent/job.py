@@ -14,7 +14,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.languages.bpmn.agent_settings import CONTEXT_VARIABLE, PROVIDER, RESULTS_VARIABLE
+from flowplane_engine.languages.bpmn.agent_settings import (
+    CONTEXT_VARIABLE,
+    OWN_VARIABLES,
+    PROVIDER,
+    RESPONSE_VARIABLE,
+    RESULTS_VARIABLE,
+)
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.view.connectors.agent.chat import Answer, make_chat_request, read_answer
 from flowplane_engine.view.connectors.agent.conversation import Conversation, Message, ToolCall
@@ -45,7 +51,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.connectors.vault import Vault
     from flowplane_engine.view.node_client.client import NodeClient
 
-_RESPONSE_VARIABLE: Final = "agent"
 _CALL_ID: Final = re.compile(r"[\w.:-]{1,200}", re.ASCII)
 # Chat models put this around JSON, even if they are told not to.
 _CODE_FENCE: Final = re.compile(r"\A```(?:json)?|```\Z")
@@ -74,6 +79,14 @@ class AgentJob(ConnectorJob):
             report = self._report_failure(failure, {}, back_off_ms)
         if report.action == "failure" and self._counted is not None:
             report.body["variables"].setdefault(CONTEXT_VARIABLE, self._counted.encode())
+        return report
+
+    def _handle_error(self, response: Json, variables: Json, error: Json | None) -> JobReport | None:
+        """The expression may pass on what the chat model has said, so it cannot set the agent's own variables."""
+        report = super()._handle_error(response, variables, error)
+        if report is not None and report.action != "error":
+            fixed = OWN_VARIABLES - {RESPONSE_VARIABLE}
+            report.body["variables"] = {name: it for name, it in report.body["variables"].items() if name not in fixed}
         return report
 
     def _complete(self, variables: Json) -> JobReport:
@@ -113,7 +126,7 @@ class AgentJob(ConnectorJob):
         if elements:
             return _make_completion(written, activateElements=elements, isCancelRemainingInstances=must_cancel)
         response = _describe_response(answer, conversation, inputs, self._vault)
-        written[_RESPONSE_VARIABLE] = response
+        written[RESPONSE_VARIABLE] = response
         return self._handle_error(response, {}, None) or _make_completion(
             written, isCompletionConditionFulfilled=True, isCancelRemainingInstances=must_cancel
         )

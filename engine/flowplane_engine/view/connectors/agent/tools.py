@@ -7,8 +7,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.core.execution.ad_hoc import ELEMENTS_VARIABLE
-from flowplane_engine.languages.bpmn.agent_settings import GATEWAY_PROPERTY
+from flowplane_engine.languages.bpmn.agent_settings import (
+    CALL_RESULT_VARIABLE,
+    CALL_VARIABLE,
+    ELEMENTS_VARIABLE,
+    GATEWAY_PROPERTY,
+)
 from flowplane_engine.languages.bpmn.connector_expressions import PLACEHOLDER
 from flowplane_engine.languages.feel import EvaluationError, decode_json, encode_json, type_name
 from flowplane_engine.view.connectors.errors import Unusable
@@ -20,7 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.connectors.agent.conversation import ToolCall
 
 MAX_CALLS_PER_ANSWER: Final = 50
-_ARGUMENTS_VARIABLE: Final = "toolCall"
 _JSON_TYPES: Final = {"context": "object", "list": "array"}
 
 
@@ -65,10 +68,10 @@ def _describe(element: _Element) -> Tool:
     required: dict[str, None] = {}
     for parameter in element.parameters:
         variable, _, name = parameter.name.partition(".")
-        if variable != _ARGUMENTS_VARIABLE or name in ("", "_meta") or "." in name:
+        if variable != CALL_VARIABLE or name in ("", "_meta") or "." in name:
             raise Unusable(
                 f"The tool {element.element_id} calls fromAi with {parameter.name}. "
-                f"It needs a member of {_ARGUMENTS_VARIABLE}, such as {_ARGUMENTS_VARIABLE}.city."
+                f"It needs a member of {CALL_VARIABLE}, such as {CALL_VARIABLE}.city."
             )
         # A model may use a parameter several times, and describe it once.
         schema = properties.setdefault(name, {"type": "string"})
@@ -108,7 +111,7 @@ def plan_activation(call: ToolCall, tools: dict[str, Tool], secret_names: Collec
             raise CallRefused("The arguments must not have the placeholder of a secret.")
     arguments["_meta"] = {"id": call.id, "name": call.name}
     # Without its own variable, a tool that returns nothing would report the result of an outer agent's tool.
-    return {"elementId": call.name, "variables": {_ARGUMENTS_VARIABLE: arguments, "toolCallResult": None}}
+    return {"elementId": call.name, "variables": {CALL_VARIABLE: arguments, CALL_RESULT_VARIABLE: None}}
 
 
 def _list_faults(value: Any, schema: Any, path: str) -> Iterator[str]:
