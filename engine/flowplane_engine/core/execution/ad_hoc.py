@@ -5,7 +5,8 @@ the subprocess completes once it is empty, are kept as the progress of a loop wi
 results is a copy of them. An event subprocess adds a result as a flow does.
 
 With a worker, the subprocess has at most one job. Each flow that completes replaces it, so that the worker never
-decides from old results. That worker may replace the results, as an agent does before its next round.
+decides from old results. That worker may replace the results, as an agent does before its next round. The
+built-in agent keeps a job that it has begun, and gets the next one afterwards (`agent_jobs`).
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from flowplane_engine.core.execution import agent_jobs
 from flowplane_engine.core.flow.command_limits import (
     BYTES_FOR_EACH_FLOW,
     MAX_WRITTEN_BYTES,
@@ -39,13 +41,18 @@ from flowplane_engine.core.variables.output_collections import list_results, pla
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.core.waits.catching import is_interrupted
 from flowplane_engine.core.waits.conditions import holds
-from flowplane_engine.languages.bpmn.agent_settings import CALL_RESULT_VARIABLE, CALL_VARIABLE, ELEMENTS_VARIABLE
+from flowplane_engine.languages.bpmn.agent_settings import (
+    CALL_RESULT_VARIABLE,
+    CALL_VARIABLE,
+    CONTEXT_VARIABLE,
+    ELEMENTS_VARIABLE,
+)
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.languages.feel.lazy_variables import add_variables
-from flowplane_engine.languages.variable_json import NO_VARIABLES, split
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -164,9 +171,9 @@ class AdHocSubprocesses:
         has_condition = _settings(parent).completion_condition is not None
         # The completion condition is checked first, so that an element that it cancels does no further step.
         if parent.element.behavior is Behavior.AD_HOC:
-            self._tokens.cancel_jobs(parent, JobKind.AD_HOC_SUB_PROCESS)
+            self._withdraw_job(parent)
             if completed is parent.element.body:
-                if not has_condition and _settings(parent).worker is None and not _has_flow(parent):
+                if not has_condition and _settings(parent).worker is None and not agent_jobs.has_flow(parent):
                     self._complete_when_empty(parent)
             elif completed.is_interrupting:
                 # An event subprocess has taken the place of everything else.
@@ -178,15 +185,25 @@ class AdHocSubprocesses:
             assert parent.parent is not None
             steps.appendleft((parent.parent, Step.CONTINUE))
 
+    def _withdraw_job(self, instance: ElementInstance) -> None:
+        """Make room for a new job, unless that would lose a paid answer or give a failing agent new retries."""
+        job = agent_jobs.find_job(instance)
+        if job is not None and not agent_jobs.is_begun_by_agent(job):
+            self._tokens.cancel_jobs(instance, JobKind.AD_HOC_SUB_PROCESS)
+
     def advance(self, instance: ElementInstance) -> None:
         """Ask the worker or the completion condition, and finish if nothing is left to wait for."""
         tokens = self._tokens
         settings = _settings(instance)
         if not _is_completing(instance):
+            if settings.agent_names and (present := agent_jobs.find_job(instance)) and agent_jobs.is_outdated(present):
+                # A modification has removed the last tool.
+                self._withdraw_job(instance)
             has_job = any(isinstance(wait, Job) for wait in instance.waits)
             job = settings.worker
             if job is not None and not has_job and not is_interrupted(instance):
-                create_job(tokens, instance, job, job.headers, JobKind.AD_HOC_SUB_PROCESS, ListenerEvent.UNSPECIFIED)
+                headers = agent_jobs.encode_headers(instance, settings)
+                create_job(tokens, instance, job, headers, JobKind.AD_HOC_SUB_PROCESS, ListenerEvent.UNSPECIFIED)
             condition = settings.completion_condition
             if condition is None or is_interrupted(instance) or not holds(condition, tokens.context_of(instance)):
                 return
@@ -244,6 +261,14 @@ class AdHocSubprocesses:
             results = split(variables).get(name)
         else:
             results = None
+        is_agent = agent_jobs.is_begun_by_agent(job)
+        is_outdated = is_agent and agent_jobs.is_outdated(job)
+        is_fulfilled = result.is_fulfilled
+        if is_outdated and results is not None and (unread := agent_jobs.list_unread_results(job)):
+            # The chat model has not seen these, so the agent needs another turn even after a final answer.
+            results = msgspec.Raw(b"[%b]" % b",".join(unread))
+            variables = join(split(variables) | {name: results})
+            is_fulfilled = False
         if results is None:
             replacement = []
         else:
@@ -252,14 +277,24 @@ class AdHocSubprocesses:
         for event in replacement:
             tokens.emit(event)
         tokens.written_bytes += len(results or b"")
+        if is_agent:
+            variables = self._keep_conversation(instance, variables)
         tokens.take_results(instance, variables)
         if result.cancels_remaining:
             self._cancel_children(instance)
         for element_id, own_variables in result.elements:
             self._start_flow(instance, element_id, own_variables)
-        if result.is_fulfilled:
+        if is_fulfilled:
             self._complete_when_empty(instance)
+        if is_fulfilled or is_outdated:
             tokens.steps.append((instance, Step.CONTINUE))
+
+    def _keep_conversation(self, instance: ElementInstance, variables: bytes) -> bytes:
+        """Write a conversation where no other branch of the process can replace it, and return the other variables."""
+        fields = split(variables)
+        if CONTEXT_VARIABLE in fields:
+            self._tokens.write(instance.key, join({CONTEXT_VARIABLE: fields.pop(CONTEXT_VARIABLE)}), instance.key)
+        return join(fields)
 
     def _check_elements(
         self, instance: ElementInstance, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool
@@ -339,13 +374,6 @@ def _is_subprocess(instance: ElementInstance) -> bool:
 
 def _is_completing(instance: ElementInstance) -> bool:
     return instance.loop is not None and instance.loop.has_ended
-
-
-def _has_flow(instance: ElementInstance) -> bool:
-    child = instance.first_child
-    while child is not None and (child.element is not instance.element.body or child.is_cancelled):
-        child = child.next_sibling
-    return child is not None
 
 
 def _find_problem(instance: ElementInstance, element_ids: Sequence[Any], flows: int) -> str:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.core.execution.agent_jobs import encode_headers
 from flowplane_engine.core.flow.mappings import read_job_priority, read_job_type, read_retries
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
@@ -81,7 +82,9 @@ class JobMigrator:
             return self._execution.plan_job(job.owner, target, context)
         worker = _find_definition(target)
         assert worker is not None
-        details = read_job_type(worker.type, context), read_retries(worker.retries, context), worker.headers, job.kind
+        assert target.ad_hoc is not None
+        headers = encode_headers(job.owner, target.ad_hoc)
+        details = read_job_type(worker.type, context), read_retries(worker.retries, context), headers, job.kind
         priority = read_job_priority(worker.priority, context)
         return lambda: tokens.emit(JobCreated(tokens.state.next_key(), job.owner.key, *details, priority=priority))
 

@@ -26,6 +26,11 @@ CALL_RESULT_VARIABLE: Final = "toolCallResult"
 INPUT_VARIABLES: Final = ("provider", "data", CONTEXT_VARIABLE)
 # The response counts, because the next entry into the agent may take its conversation from there.
 OWN_VARIABLES: Final = frozenset({*INPUT_VARIABLES, RESULTS_VARIABLE, ELEMENTS_VARIABLE, RESPONSE_VARIABLE})
+# The name under which the built-in connectors take jobs.
+BUILT_IN_WORKER: Final = "flowplane-connectors"
+# The engine's headers of an agent's job: how many results there were at its creation, and whether a tool was running.
+RESULT_COUNT_HEADER: Final = "flowplane:resultCount"
+RUNNING_HEADER: Final = "flowplane:hasRunningTools"
 # An element with this property is a client of MCP or A2A, which stands for the tools of another server.
 GATEWAY_PROPERTY: Final = "io.camunda.agenticai.gateway.type"
 
@@ -88,8 +93,6 @@ def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
     yield from (f"will get an incident, because it {fault}" for fault in _list_faults(xml, inputs))
     if inputs.get("data.userPrompt.documents", "").strip("= ") not in ("", "[]", "null"):
         yield "gets an incident whenever its prompt has documents, which the built-in agent cannot send"
-    if CONTEXT_VARIABLE not in inputs:
-        yield f"lacks the input {CONTEXT_VARIABLE}, so it may share its conversation with other agents"
     for target in _PROMPTS:
         for secret in list_secrets(inputs.get(target, ""))[:1]:
             yield f"has a placeholder for the secret {secret[:100]} in {target}, where it stays plain text"

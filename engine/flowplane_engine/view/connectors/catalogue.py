@@ -59,10 +59,15 @@ class InboundHook:
 
 @dataclass(frozen=True, slots=True)
 class CallingElement:
-    """An element with a connector's jobs: the places of its secrets, and why it cannot run, which follows "it"."""
+    """An element with a connector's jobs: the places of its secrets, and why it cannot run, which follows "it".
+
+    Attributes:
+        may_continue: whether an agent's model gives it an earlier conversation.
+    """
 
     places: Places = field(default_factory=Counter)
     fault: str = ""
+    may_continue: bool = True
 
 
 @dataclass(slots=True)
@@ -263,7 +268,8 @@ def _read_agent(xml: XmlElement, places: Places) -> CallingElement:
     """A model may have placeholders in a prompt, or for another provider. The agent does not need those secrets."""
     server = ("provider", agent_settings.PROVIDER)
     used = Counter({(path, name): count for (path, name), count in places.items() if path[:2] in (server, server[:1])})
-    return CallingElement(used, agent_settings.find_structural_fault(xml))
+    may_continue = agent_settings.has_input(xml, agent_settings.CONTEXT_VARIABLE)
+    return CallingElement(used, agent_settings.find_structural_fault(xml), may_continue)
 
 
 def _read_name(message: XmlElement | None) -> str:

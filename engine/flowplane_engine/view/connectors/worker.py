@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.tasks import cancel_all
@@ -97,7 +98,7 @@ class ConnectorWorker:
     async def _poll(self) -> list[TakenJob]:
         poll = commands.activate_jobs(
             self._job_type,
-            worker="flowplane-connectors",
+            worker=BUILT_IN_WORKER,
             timeout_ms=int(LEASE_SECONDS * 1000),
             max_count=min(_JOBS_PER_POLL, _MAX_CALLS - len(self._jobs)),
             variable_names=self._job_class.variable_names,

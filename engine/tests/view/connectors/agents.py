@@ -5,6 +5,7 @@ import json
 
 import msgspec
 from flowplane_engine.core.flow.job_results import JobResult
+from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.view.connectors.agent.job import AgentJob
 from flowplane_engine.view.connectors.jobs import TakenJob
@@ -109,6 +110,9 @@ class AgentScenario(ConnectorScenario):
     @property
     def messages(self):
         return [it.message for it in self.incidents()]
+
+    def take(self, job_type, limit=1):
+        return self.do(self.engine.activate_jobs, job_type, limit, 60_000, BUILT_IN_WORKER if job_type == AGENT else "")
 
     def find_key(self, element_id):
         (key,) = [key for key, it in self.engine.state.instances.items() if it.element.id == element_id]

@@ -158,6 +158,19 @@ def test_only_its_own_tool_answers_the_call_of_an_inner_agent(scenario, chat, wa
     assert chat.last_messages[-1] == ("tool", "Outer.")
 
 
+def test_an_agent_without_the_input_has_a_conversation_of_its_own(scenario, chat):
+    inner_url = chat.script(answer("Helped."), base="/inner")
+    inner = agent(inner_url, b.task("unused"), element_id="helper", without="agentContext")
+    url = chat.script(answer(ASK), answer(call("helper", {})), DONE)
+    scenario.begin(agent(url, ASK_CLERK, inner, without="agentContext", outputs={}))
+    assert "agentContext" not in scenario.variables(scenario.key)
+
+    scenario.set(scenario.key, agentContext=None)
+    scenario.finish_tool(TASK, approved=True)
+
+    assert [len(it["messages"]) for it in chat.bodies] == [2, 4, 2, 6]
+
+
 def test_the_elements_of_another_worker_still_write_to_its_subprocess(scenario):
     scenario.deploy(b.start(), b.ad_hoc("case", [b.service_task("work")], worker="own", inputs={"data": "=1"}))
     scenario.start()

@@ -19,7 +19,9 @@ from flowplane_engine.languages.bpmn.agent_settings import (
     OWN_VARIABLES,
     PROVIDER,
     RESPONSE_VARIABLE,
+    RESULT_COUNT_HEADER,
     RESULTS_VARIABLE,
+    RUNNING_HEADER,
 )
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.view.connectors.agent.chat import Answer, make_chat_request, read_answer
@@ -97,11 +99,21 @@ class AgentJob(ConnectorJob):
         variables = decode_json(bytes(self._job.variables))
         inputs = read_inputs(variables)
         tools = read_tools(variables)
+        results = read_results(variables)
+        # The engine keeps the later results for the next job, which it makes as soon as this one is completed.
+        count = int(self._headers.get(RESULT_COUNT_HEADER, len(results)))
+        if len(results) < count:
+            # A person has removed some, so the engine could not tell which are new.
+            return _make_completion({})
         stored = read_conversation(variables)
+        if stored.scope_key != self._job.element_instance_key and not self._element.may_continue:
+            # This is the variable of an outer scope, such as another agent.
+            stored = Conversation("flowplane-1")
         conversation = msgspec.structs.replace(stored, messages=list(stored.messages))
         if conversation.scope_key != self._job.element_instance_key:
             self._add_prompt(conversation, inputs)
-        if not _add_results(conversation, read_results(variables), inputs):
+        may_wait = self._headers.get(RUNNING_HEADER) != "false"
+        if not _add_results(conversation, results[:count], inputs, may_wait=may_wait):
             # The engine makes a new job when the next tool ends.
             return _make_completion({})
         _check_calls(conversation, inputs)
@@ -177,20 +189,29 @@ def _make_completion(variables: Json, **result: Any) -> JobReport:
     return JobReport("completion", {"variables": variables, "result": {"type": "adHocSubProcess", **result}})
 
 
-def _add_results(conversation: Conversation, results: list[Json], inputs: AgentInputs) -> bool:
-    """Add the new results as messages. Return False, and add none, while the agent has to wait for a tool."""
+def _add_results(conversation: Conversation, results: list[Json], inputs: AgentInputs, *, may_wait: bool) -> bool:
+    """Add the new results as messages. Return False, and add none, while the agent has to wait for a tool.
+
+    Without `may_wait`, no tool is running any more, so an operator has removed those that have no result.
+    """
     awaited = {call.id for call in conversation.open_calls if not call.refusal}
     texts: dict[str, str] = {}
+    closed = {it.tool_call_id: it.tool_name for it in conversation.messages if it.role == "tool"}
     events = []
+    has_event = False
     for result in results[conversation.read_results :]:
         call_id = to_text(result.get("id"))
         text = to_text(result.get("content"))
         if call_id in awaited:
             texts.setdefault(call_id, text or _NO_RESULT)
+        elif call_id in closed:
+            # It has ended while the chat model was told of its cancellation, and must not cancel the next tools.
+            events.append(Message("event", f"The tool {closed[call_id]} has finished after all. {text}".strip()))
         else:
             events.append(Message("event", text or _NO_PAYLOAD))
-    if len(texts) < len(awaited):
-        if not (events and inputs.events_cancel_tools):
+            has_event = True
+    if may_wait and len(texts) < len(awaited):
+        if not (has_event and inputs.events_cancel_tools):
             return False
         conversation.must_cancel = True
     _close_calls(conversation, texts)
