@@ -100,7 +100,7 @@ def test_a_mail_server(name_host):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         threading.Thread(target=greet, daemon=True).start()
-        backend = EmailBackend(name_host(port, "127.0.0.1"), port, timeout=10, use_tls=False, use_ssl=False)
+        backend = EmailBackend(alias="default", host=name_host(port, "127.0.0.1"), port=port, timeout=10)
         assert backend.open()
         backend.close()
 

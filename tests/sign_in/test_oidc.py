@@ -339,7 +339,7 @@ def test_an_operators_provider_may_have_a_private_address(round_trip, settings):
 
 def sign_in_with_token(claims):
     """The real provider issues no wrong token, so this replaces the token endpoint's answer."""
-    answer = {"access_token": "unused", "id_token": jwt.encode(claims, "k" * 32)}
+    answer = {"access_token": "unused", "id_token": jwt.encode(claims, jwt.Key.load("k" * 32, "HS256"))}
     client = Client()
     state = parse_qs(urlsplit(client.get(START)["Location"]).query)["state"]
     with mock.patch.object(oidc_client.Client, "_request_tokens", return_value=answer):

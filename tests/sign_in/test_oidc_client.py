@@ -34,7 +34,7 @@ def use_provider(configure, monkeypatch):
                 return Response(200, {}, json.dumps(metadata).encode())
             if headers.get("Authorization") != f"Basic {expected}":
                 return Response(401, {}, b'{"error": "invalid_client"}')
-            token = jwt.encode(claims, "k" * 32, headers=token_header)
+            token = jwt.encode(claims, jwt.Key.load("k" * 32, "HS256"), headers=token_header)
             return Response(200, {}, json.dumps({"id_token": token, "access_token": "a"}).encode())
 
         configure(OIDC_ISSUER=ISSUER, OIDC_CLIENT_ID="flowplane", OIDC_CLIENT_SECRET=SECRET)

@@ -85,7 +85,8 @@ def test_a_tag_that_cannot_be_compared_does_not_count_as_current(pinned):
 
 
 def test_the_base_images_and_those_of_the_chart_are_found():
-    assert set(dict(tags.find_images())) == {"debian", "node", "haproxy", "postgres", "redis", "rclone/rclone"}
+    bases, servers = {"debian", "node", "python"}, {"haproxy", "postgres", "redis", "rclone/rclone"}
+    assert set(dict(tags.find_images())) == bases | servers
 
 
 @pytest.mark.product

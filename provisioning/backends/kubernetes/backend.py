@@ -206,6 +206,7 @@ class KubernetesBackend:
 
     def _check_start(self, desired: DesiredCluster) -> None:
         """Like `check_move`, but a cluster that keeps its earlier values does not depend on the present ones."""
+        self._settings.require_image()
         try:
             self.check_move(desired)
         except Permanent:

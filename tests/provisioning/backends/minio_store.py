@@ -55,7 +55,7 @@ def served_minio(folder, address="127.0.0.1", *, port=0, secret="of-the-tests"):
     with _serving(documents) as url:
         documents["/openid"] = {"issuer": url, "jwks_uri": f"{url}/keys"}
         claims = {"iss": url, "sub": "pod", "aud": "store", "policy": "readwrite", "exp": int(time.time()) + 3600}
-        token_file.write_text(jwt.encode(claims, key, "RS256", {"kid": "1"}) + "\n")
+        token_file.write_text(jwt.encode(claims, jwt.Key.load(key, "RS256"), "RS256", {"kid": "1"}) + "\n")
         options = {"ROOT_USER": store.access_key, "ROOT_PASSWORD": store.secret_key, "UPDATE": "off", "BROWSER": "off"}
         options |= {"IDENTITY_OPENID_CONFIG_URL": f"{url}/openid", "IDENTITY_OPENID_CLIENT_ID": "store"}
         program = provide_prefix(locate().cache, "minio") / "bin" / "minio"

@@ -15,7 +15,7 @@ from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.view.history.former_ids import read_former_id
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.history.tables.shared_values import select_value
-from flowplane_engine.view.history.tables.shared_variables import ALL_VARIABLES, VARIABLE_AT_ROW
+from flowplane_engine.view.history.tables.shared_variables import ALL_VARIABLES, INNER_VARIABLES, VARIABLE_AT_ROW
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
 from flowplane_engine.view.queries import schemas
 from flowplane_engine.view.queries.business_keys import show_identity
@@ -62,7 +62,7 @@ WHERE e.instance = ? AND s.role NOT IN ('process', 'hidden') GROUP BY e.step ORD
 _CALLED_INCIDENTS: Final = f"""
 SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
     CROSS JOIN elements e ON e.key = call CROSS JOIN steps s ON s.id = e.step GROUP BY 1"""
-_CONVERSATION: Final = "SELECT 1 FROM variables WHERE instance = ? AND +name = ? AND scope != instance LIMIT 1"
+_CONVERSATION: Final = f"SELECT 1 FROM {INNER_VARIABLES} WHERE instance = ? AND +name = ? LIMIT 1"
 
 route = Router[ViewRequest](spread=Spread.BY_KEY)
 

@@ -9,6 +9,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.view.connectors.agent import schemas
 from flowplane_engine.view.connectors.agent.conversation import Message, decode_conversation
+from flowplane_engine.view.history.tables.shared_variables import INNER_VARIABLES
 from flowplane_engine.view.queries.instance import find_instance
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.variables import SELECT_WHOLE_VALUE
@@ -19,7 +20,7 @@ _MAX_TEXT_LENGTH: Final = 10_000
 # Each entry into an agent has the conversation so far, so the latest one has all of it.
 _SCOPES: Final = f"""
 SELECT max(v.scope) AS latest, s.element_id, s.name, e.ended_at IS NULL
-FROM variables v CROSS JOIN elements e ON e.key = v.scope CROSS JOIN steps s ON s.id = e.step
+FROM {INNER_VARIABLES} v CROSS JOIN elements e ON e.key = v.scope CROSS JOIN steps s ON s.id = e.step
 WHERE v.instance = ?1 AND +v.name = ?2 AND s.kind = 'adHocSubProcess' AND (?3 IS NULL OR v.scope = ?3)
 GROUP BY s.element_id ORDER BY latest DESC LIMIT {_MAX_CONVERSATIONS}"""
 

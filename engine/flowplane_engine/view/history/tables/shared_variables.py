@@ -42,6 +42,8 @@ _BY_INSTANCE: Final = _INHERITED.format(join="CROSS JOIN")
 VARIABLE_SOURCES: Final = ("variables", f"({_BY_ANY_INDEX})")
 # In a query with a join, an aggregate or DISTINCT, only a comparison with parameters can use an index of this.
 ALL_VARIABLES: Final = f"({_OWN} UNION ALL {_BY_ANY_INDEX})"
+# The variables below a process's own scope, none of which is shared.
+INNER_VARIABLES: Final = f"({_OWN} WHERE scope != instance)"
 # The variable whose rowid is the first parameter.
 VARIABLE_AT_ROW: Final = f"""({_OWN} WHERE rowid = ?1 UNION ALL {_BY_INSTANCE} AND shared.place = ?1 - heir.first_row
     AND heir.last_row = (SELECT min(last_row) FROM inheritances WHERE last_row >= ?1))"""
