@@ -6,6 +6,7 @@ import math
 import re
 import sqlite3
 import threading
+import weakref
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -102,6 +103,7 @@ class SearchIndex:
     @cached_property
     def _database(self) -> sqlite3.Connection:
         database = sqlite3.connect(":memory:", check_same_thread=False)
+        weakref.finalize(self, database.close)
         database.execute(_CREATE)
         for page in self._pages:
             sections = split_sections((self._root / page).read_text("utf-8"))

@@ -73,6 +73,7 @@ def has_backup_of_sleep() -> models.Exists:
     return models.Exists(completed.filter(created_at__gte=OuterRef("asleep_since")))
 
 
+# The parameter lets the type checker see the annotations of its rows.
 class ClusterQuerySet[Row: Cluster = Cluster](OrganizationQuerySet[Row]):
     """Cluster filters, and the leases that make concurrent reconciliation safe."""
 
