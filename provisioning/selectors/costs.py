@@ -170,7 +170,7 @@ def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
     return {
         row.pk: Footprint(
             row.size_id,
-            row.claimed_mib,  # type: ignore[attr-defined]
+            row.claimed_mib,
             is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.pk in asleep,
         )
         for row in rows.annotate(claimed_mib=select_claimed_disks())
