@@ -25,7 +25,6 @@ from tenants.models import Credential
 from tenants.roles import Permission
 from tenants.services import credentials
 
-_ACTION = "credential.job_types_changed"
 # The contract lacks these routes, because the API must not offer them without the change to the credential.
 _READ = ViewRoute(
     id="get_job_type_list",
@@ -84,16 +83,17 @@ def set_job_types(
     }
     token = tokens.issue_view_token(actor, cluster.row.audience_id, [WRITE_SCOPE])
     changes: dict[str, tuple[object, object]] = {"count": (None, len(set(job_types)))}
-    check_auditable(actor, cluster, _ACTION)
+    action = "credential.job_types_changed"
+    check_auditable(actor, cluster, action)
     # The cluster comes first, so that the credential is not locked while it is slow, and never lacks its list.
     try:
         target = _STORE.fill(credential.client_id)
         stored = send(actor, cluster, _STORE, target, encode(body), is_change=True, token=token)
     except OutcomeUnknown:
-        audit.record(actor, action=_ACTION, target=credential, changes=changes | {"confirmed": (None, False)})
+        audit.record(actor, action=action, target=credential, changes=changes | {"confirmed": (None, False)})
         raise
     changes.update(credentials.confirm_job_types(actor, credential, scopes, int(stored["revision"])))
-    audit.record(actor, action=_ACTION, target=credential, changes=changes)
+    audit.record(actor, action=action, target=credential, changes=changes)
     return list(stored["job_types"])
 
 
