@@ -17,6 +17,7 @@ import msgspec
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.node.gateway.declaration import DECLARED
 from flowplane_engine.node.gateway.own_protocol import OwnMessage
+from flowplane_engine.node.gateway.routing import ByKey, OfInnerRequest
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX
 from flowplane_shared.job_types import LIMITED_SCOPE
@@ -117,10 +118,12 @@ def make_checked(command: Command[Any, Any]) -> Command[LimitedCall, Any] | None
     """
     if command.admits_limited in (None, names_no_job):
         return None
+    assert isinstance(command.home, ByKey)
     return replace(
         command,
         name=f"{command.name}IfListed",
         request_type=LimitedCall,
+        home=OfInnerRequest(command.home),
         handler=partial(_check_and_run, command),
         waits=None if command.waits is None else partial(_pass_request, command.waits),
         kind=None if command.kind is None else partial(_classify, command.kind),

@@ -117,6 +117,17 @@ class OfJobCompletion(ByKey):
         return ByKey.choose(self, router, request)
 
 
+class OfInnerRequest(Home):
+    """The home of the request that another one has in its member `request`."""
+
+    def __init__(self, inner: ByKey) -> None:
+        self._inner = inner
+
+    def choose(self, router: Router, request: Any) -> int:
+        """See `Home`."""
+        return self._inner.choose(router, request.request)
+
+
 def _check_upgraded(node: Node, feature: str) -> None:
     """Raise `CommandRejected` if a leader may run a release that would ignore a request's business id."""
     # A missing node hides the common format, but a partition that has reached it proves it too.
