@@ -751,8 +751,7 @@ class Engine:
     def assign_business_id(self, key: int, business_id: str) -> None:
         """Give a top-level instance its first business id. A repeat changes nothing."""
         instance = self._find_process_instance(key)
-        check_assignment(self._tokens, instance, business_id)
-        if not instance.business_id:
+        if check_assignment(self._tokens, instance, business_id):
             # The steps of earlier inputs may read the id.
             self._catcher.turns.check_repair(instance)
             assign(self._tokens, instance, business_id)
@@ -941,10 +940,9 @@ class Engine:
         """
         check_lease(self.state, key, lease)
         job = self.state.find_wait(key) if business_id else None
-        if job is not None:
-            check_assignment(self._tokens, job.owner.process_instance, business_id)
+        is_new_id = job is not None and check_assignment(self._tokens, job.owner.process_instance, business_id)
         change = self._jobs.complete(key, variables, result, action)
-        if job is not None:
+        if job is not None and is_new_id:
             assign(self._tokens, job.owner.root, business_id)
         self._execution.run()
         return change

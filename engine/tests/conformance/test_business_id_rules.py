@@ -235,6 +235,25 @@ def test_a_jobs_completion_assigns_an_id_or_is_rejected_as_a_whole():
     assert scenario.complete("work")["id"] == "A-1"
 
 
+def test_difference_an_id_that_the_instance_has_is_accepted_while_ids_are_unique():
+    scenario = make_unique(Scenario(ORDER))
+    assign(scenario, scenario.start(business_id="A-1"), "A-1")
+    scenario.do(scenario.engine.complete_job, scenario.take("work")[0].key, business_id="A-1")
+    assert scenario.jobs() == []
+
+
+@pytest.mark.parametrize(("root_id", "setting"), [("A-1", None), ("", "A-1")])
+def test_difference_the_id_that_a_called_instance_has_is_accepted_and_changes_nothing(root_id, setting):
+    scenario = Scenario(
+        CHILD, b.process(b.start(), b.call("call", "child", business_id=setting), b.service_task("last"))
+    )
+    key = scenario.start(business_id=root_id)
+    (job,) = scenario.take("inner")
+    assign(scenario, job.process_instance.key, "A-1")
+    scenario.do(scenario.engine.complete_job, job.key, business_id="A-1")
+    assert (scenario.jobs(), scenario.engine.state.instances[key].business_id) == (["last"], root_id)
+
+
 def test_difference_a_job_from_before_a_late_id_has_that_id_too():
     scenario = Scenario(ORDER)
     assign(scenario, scenario.start(), "A-1")

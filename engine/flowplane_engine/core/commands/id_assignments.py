@@ -13,8 +13,10 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
 
 
-def check_assignment(tokens: Tokens, instance: ElementInstance, business_id: str) -> None:
-    """Raise `CommandRejected` unless a process instance can take this id, or has it already."""
+def check_assignment(tokens: Tokens, instance: ElementInstance, business_id: str) -> bool:
+    """Return False if a process instance has this id already. Raises `CommandRejected` if it cannot take it."""
+    if instance.find_business_id() == business_id:
+        return False
     if tokens.state.controls.unique_business_ids:
         # The instance may run on another partition than the id's lock.
         reason = "This cluster keeps business ids unique, so an instance can only get one when it starts."
@@ -24,15 +26,16 @@ def check_assignment(tokens: Tokens, instance: ElementInstance, business_id: str
             f"The instance {instance.key} was called by another one. Only a top-level instance takes a business id."
         )
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
-    if instance.business_id not in ("", business_id):
+    if instance.business_id:
         reason = f"The instance {instance.key} has another business id already, which cannot be changed."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
     check_format(tokens.state, BUSINESS_ID_FORMAT, tokens.host.find_common_format(), "Late business ids")
+    return True
 
 
 def assign(tokens: Tokens, instance: ElementInstance, business_id: str) -> None:
     """Follow `check_assignment`. Of the called instances, only those that start later inherit the id."""
-    if instance.business_id or instance.key not in tokens.state.instances:
+    if instance.key not in tokens.state.instances:
         return
     require_format(tokens, BUSINESS_ID_FORMAT, BUSINESS_ID_FORMAT)
     for called in list(instance.walk()):
