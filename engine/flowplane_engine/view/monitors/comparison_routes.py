@@ -34,6 +34,7 @@ _VARIANTS: Final = "SELECT id, activities, count FROM monitor_variants WHERE mon
 _NO_MODEL: Final = "The monitor has no model. Give it a BPMN file that shows how its cases should go."
 _COMPUTING: Final = "The cases are being compared with the model."
 _AWAITS_CELL: Final = "The comparison waits for cell {}, because the cases may lack the steps that happened there."
+_READS_CELLS: Final = "The comparison waits until the monitor has read the instances of all cells."
 _NOT_INSTALLED: Final = (
     "This engine lacks the extra that compares cases with a model. An operator can build its image with "
     "--build-arg EXTRA=conformance, or install flowplane-engine[conformance]."
@@ -112,6 +113,8 @@ def get_comparison(request: MonitorRequest) -> schemas.Comparison:
         return _report("not_installed", _NOT_INSTALLED, comparison.model)
     if cells := tracker.awaited_cells:
         return _report("computing", _AWAITS_CELL.format(cells[0]), comparison.model)
+    if tracker.is_reading_cells:
+        return _report("computing", _READS_CELLS, comparison.model)
     cases = read_cases(tracker, request.database, request.now)
     is_current = request.run_in_turn(lambda _: comparisons.refresh(comparison, cases, request.now))
     if comparison.outcome is None:

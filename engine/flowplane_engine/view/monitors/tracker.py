@@ -88,6 +88,11 @@ class Tracker:
         return self._has_caught_up and is_near and self._events.has_space
 
     @property
+    def is_reading_cells(self) -> bool:
+        """Whether it reads several cells, and one of them may have steps that the cases lack."""
+        return bool(self.monitor.processes and self._cells.others) and not self.is_evaluated
+
+    @property
     def _is_searching(self) -> bool:
         if self.own_instances is None:
             return False

@@ -287,6 +287,29 @@ def test_a_comparison_waits_for_a_missing_cell(shop, monkeypatch):
     assert "waits for cell 3" in comparison["detail"]
 
 
+def test_a_comparison_waits_until_a_returned_cell_has_been_read(shop, monkeypatch):
+    monkeypatch.setattr(comparison_routes, "is_installed", lambda: True)
+    shop.define()
+    comparisons = shop.several.views[1].comparisons
+    comparisons.put("orders", comparison_routes.StoredModel(b"", "Orders", None, 1, shop.now))
+    comparisons.find("orders").outcome = SimpleNamespace(result=None, failure="This stands for any outcome.")
+    monkeypatch.setattr(comparisons, "refresh", lambda *_: True)
+    shop.several.down = {2}
+    shop.poll()
+    for number in range(2500):
+        shop.start(2, {"order": number})
+    shop.several.down = set()
+    shop.restart(2)
+    shop.several.follow()
+    trackers = shop.several.views[1].monitors.open()
+    asyncio.run(trackers.poller.poll(2, trackers.others.read_all()[2]))
+    assert trackers.others.list_awaited() == []
+
+    assert shop.several.ask("monitors/orders/comparison")["state"] == "computing"
+    shop.poll()
+    assert shop.several.ask("monitors/orders/comparison")["detail"] == "This stands for any outcome."
+
+
 def test_without_a_monitor_of_processes_no_cell_is_asked_or_awaited(shop, monkeypatch):
     routes = set()
     send = shop.several.send
