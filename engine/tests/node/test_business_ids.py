@@ -138,6 +138,49 @@ def test_a_late_id_is_searched_read_and_addressed(rest, client):
     assert client.correlate_message(data=message).process_instance_key == other
 
 
+def call_by_grpc(node, method, *fields):
+    """Send fields by the numbers that the official clients use, so that the engine's own description is tested too."""
+    request = bytearray()
+    for number, value in fields:
+        is_text = isinstance(value, bytes)
+        request.append(number << 3 | 2 * is_text)
+        rest = len(value) if is_text else value
+        while rest > 127:
+            request.append(rest & 127 | 128)
+            rest >>= 7
+        request.append(rest)
+        request += value if is_text else b""
+    with grpc.insecure_channel(f"127.0.0.1:{node.port}") as channel:
+        try:
+            return b"".join(channel.unary_stream(f"/gateway_protocol.Gateway/{method}")(bytes(request), timeout=60))
+        except grpc.RpcError as error:
+            return error.code()
+
+
+def test_grpc_has_the_id_of_a_message_a_completion_an_assignment_and_a_job(node, rest):
+    switch(rest, is_on=False)
+    key, other = rest.start(), rest.start()
+    job_key = next(int(job["jobKey"]) for job in rest.take_jobs("pay") if job["processInstanceKey"] == other)
+    assignment = "AssignProcessInstanceBusinessId"
+
+    call_by_grpc(node, "PublishMessage", (1, b"order"), (7, b"E-1"))
+    assert call_by_grpc(node, "CompleteJob", (1, job_key), (5, b"E-2")) == b""
+    assert call_by_grpc(node, assignment, (1, int(key)), (2, b"E-3")) == b""
+
+    assert (len(find(rest, "E-1")), find(rest, "E-2"), find(rest, "E-3")) == (1, [other], [key])
+    # This is the field 20 of an activated job.
+    assert b"\xa2\x01\x03E-1" in call_by_grpc(node, "ActivateJobs", (1, b"pay"), (2, b"ada"), (3, 60_000), (4, 100))
+    assert call_by_grpc(node, assignment, (1, int(key)), (2, b"E-4")) is grpc.StatusCode.FAILED_PRECONDITION
+    assert call_by_grpc(node, assignment, (1, int(key))) is grpc.StatusCode.INVALID_ARGUMENT
+    for wrong in b" ", b"x" * 257, b"\xff":
+        for method, first, number in (
+            (assignment, int(key), 2),
+            ("CompleteJob", job_key, 5),
+            ("PublishMessage", b"a", 7),
+        ):
+            assert call_by_grpc(node, method, (1, first), (number, wrong)) is grpc.StatusCode.INVALID_ARGUMENT
+
+
 @pytest.mark.parametrize("business_id", [" ", "x" * 257])
 def test_a_blank_or_long_id_is_refused(rest, business_id):
     key = rest.start()

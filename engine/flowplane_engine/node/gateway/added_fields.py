@@ -1,4 +1,4 @@
-"""The fields and messages that the engine adds to the gateway protocol as pyzeebe describes it.
+"""The fields, messages and methods that the engine adds to the gateway protocol as pyzeebe describes it.
 
 Numbers below 1000 are those of the official clients from 8.8 on. Higher numbers are the engine's own, and carry between
 nodes what the protocol has no field for. Nodes of neighbouring releases exchange them, so a number never changes.
@@ -29,6 +29,8 @@ ADDED_FIELDS: Final = {
         AddedField("kind", 16, "int32"),
         AddedField("listenerEventType", 17, "int32"),
         AddedField("tags", 18, "bytes", is_repeated=True),
+        # Clients read this field. Nodes read `businessId`, because earlier releases send only that one.
+        AddedField("clientBusinessId", 20, "string"),
         AddedField("businessId", 1000, "bytes"),
         AddedField("rootProcessInstanceKey", 1001, "string"),
         # This holds a `ListenerEvent`, because `listenerEventType` has no value for two of the events.
@@ -40,8 +42,8 @@ ADDED_FIELDS: Final = {
     "CompleteJobRequest": [
         # These are the parts of one `JobResult`. Protocol buffers merge a message that is sent several times.
         AddedField("result", 3, "bytes", is_repeated=True),
+        AddedField("businessId", 5, "bytes"),
         AddedField("jobLeaseToken", 1020, "string"),
-        AddedField("assignedBusinessId", 1030, "string"),
     ],
     "FailJobRequest": [AddedField("jobLeaseToken", 1020, "string")],
     "ThrowErrorRequest": [AddedField("jobLeaseToken", 1020, "string")],
@@ -76,10 +78,10 @@ ADDED_FIELDS: Final = {
     ],
     "ModifyProcessInstanceRequest": [AddedField("moveInstructions", 5, "bytes", is_repeated=True)],
     "ModifyProcessInstanceRequest.TerminateInstruction": [AddedField("elementId", 2, "bytes")],
-    "PublishMessageRequest": [AddedField("messageBusinessId", 1030, "string")],
+    "PublishMessageRequest": [AddedField("businessId", 7, "bytes")],
 }
 
-ADDED_MESSAGES: Final = {
+ADDED_MESSAGES: Final[dict[str, list[AddedField]]] = {
     "UserTaskProperties": [
         AddedField("action", 1, "string"),
         AddedField("assignee", 2, "string"),
@@ -122,4 +124,12 @@ ADDED_MESSAGES: Final = {
         AddedField("batchOperationKey", 1, "string"),
         AddedField("batchOperationType", 2, "int32"),
     ],
+    "AssignProcessInstanceBusinessIdRequest": [
+        AddedField("processInstanceKey", 1, "int64"),
+        AddedField("businessId", 2, "bytes"),
+    ],
+    "AssignProcessInstanceBusinessIdResponse": [],
 }
+
+# The messages of each method have its name, followed by `Request` and `Response`.
+ADDED_METHODS: Final = ("AssignProcessInstanceBusinessId",)

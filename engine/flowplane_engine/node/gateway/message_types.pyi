@@ -13,6 +13,7 @@ class ActivatedJob(gateway_pb2.ActivatedJob):  # type: ignore[misc]
     listenerEventType: int
     tags: MutableSequence[bytes]
     businessId: bytes
+    clientBusinessId: str
     rootProcessInstanceKey: str
     exactListenerEvent: int
     jobPriority: int
@@ -21,7 +22,7 @@ class ActivatedJob(gateway_pb2.ActivatedJob):  # type: ignore[misc]
 
 class CompleteJobRequest(gateway_pb2.CompleteJobRequest):  # type: ignore[misc]
     result: MutableSequence[bytes]
-    assignedBusinessId: str
+    businessId: bytes
     jobLeaseToken: str
     def __init__(self, **fields: Any) -> None: ...
 
@@ -63,7 +64,7 @@ class CreateProcessInstanceWithResultResponse(gateway_pb2.CreateProcessInstanceW
     def __init__(self, **fields: Any) -> None: ...
 
 class PublishMessageRequest(gateway_pb2.PublishMessageRequest):  # type: ignore[misc]
-    messageBusinessId: str
+    businessId: bytes
     def __init__(self, **fields: Any) -> None: ...
 
 class DeleteResourceRequest(gateway_pb2.DeleteResourceRequest):  # type: ignore[misc]
@@ -146,6 +147,13 @@ class CreatedBatchOperation(Message):
     batchOperationKey: str
     batchOperationType: int
     def __init__(self, **fields: Any) -> None: ...
+
+class AssignProcessInstanceBusinessIdRequest(Message):
+    processInstanceKey: int
+    businessId: bytes
+    def __init__(self, **fields: Any) -> None: ...
+
+class AssignProcessInstanceBusinessIdResponse(Message): ...
 
 # These two messages are unchanged, but contain extended ones.
 class ActivateJobsResponse(gateway_pb2.ActivateJobsResponse):  # type: ignore[misc]

@@ -48,13 +48,6 @@ class Lookup(OwnMessage):
     key: int
 
 
-class IdAssignment(OwnMessage):
-    """Gives a running instance a business id."""
-
-    key: int
-    business_id: str
-
-
 class TimerFiring(OwnMessage):
     """Fires a timer early. With `is_job`, it does so as Camunda 7 executes a job. Releases before 1.9.0 skip that."""
 

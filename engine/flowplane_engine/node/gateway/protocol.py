@@ -17,7 +17,7 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message_factory import GetMessageClass
 from grpc_health.v1 import health_pb2 as health
 
-from flowplane_engine.node.gateway.added_fields import ADDED_FIELDS, ADDED_MESSAGES, AddedField
+from flowplane_engine.node.gateway.added_fields import ADDED_FIELDS, ADDED_MESSAGES, ADDED_METHODS, AddedField
 
 if TYPE_CHECKING:
     from google.protobuf.descriptor import Descriptor, FileDescriptor, MethodDescriptor, ServiceDescriptor
@@ -57,6 +57,10 @@ def _build_descriptor() -> FileDescriptor:
     for name, fields in (ADDED_FIELDS | ADDED_MESSAGES).items():
         for field in fields:
             _add_field(messages[name], field, file.package)
+    (service,) = file.service
+    for name in ADDED_METHODS:
+        stem = f".{file.package}.{name}"
+        service.method.add(name=name, input_type=f"{stem}Request", output_type=f"{stem}Response")
     # The default pool already has pyzeebe's messages under the same names.
     descriptor: FileDescriptor = DescriptorPool().AddSerializedFile(file.SerializeToString())
     return descriptor

@@ -19,13 +19,14 @@ from flowplane_engine.node.gateway.calls.instances import (
 from flowplane_engine.node.gateway.calls.starts import create_instance, create_with_result
 from flowplane_engine.node.gateway.grpc_messages.instances import (
     AwaitedStart,
+    IdAssignment,
     IncidentResolution,
     InstanceCancellation,
     InstanceStart,
     StartedInstance,
     VariablesWrite,
 )
-from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, IdAssignment, SuspensionChange
+from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, SuspensionChange
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id

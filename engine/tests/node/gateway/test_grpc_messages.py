@@ -77,6 +77,7 @@ LISTENER_JOB_BUFFER = gateway.ActivatedJob(
     userTask={"action": "", "assignee": "ada", "candidateGroups": ["g"], "priority": 0, "userTaskKey": 9},
     tags=[b"red"],
     businessId=b"b",
+    clientBusinessId="b",
     rootProcessInstanceKey="10",
 )
 # The lengths of these jobs take one, two and three bytes.
@@ -330,6 +331,11 @@ PAIRS = [
         instances.VariablesWrite(1, "{}", is_local=True),
         gateway.SetVariablesRequest(elementInstanceKey=1, variables="{}", local=True),
     ),
+    (
+        instances.IdAssignment(1, "b"),
+        gateway.AssignProcessInstanceBusinessIdRequest(processInstanceKey=1, businessId=b"b"),
+    ),
+    (jobs.JobCompletion(1, business_id="b"), gateway.CompleteJobRequest(jobKey=1, businessId=b"b")),
     (instances.WrittenVariables(1), gateway.SetVariablesResponse(key=1)),
     (instances.IncidentResolution(1), gateway.ResolveIncidentRequest(incidentKey=1)),
     (
@@ -351,9 +357,9 @@ PAIRS = [
     (jobs.JobRetriesUpdate(1, 2, "l"), gateway.UpdateJobRetriesRequest(jobKey=1, retries=2, jobLeaseToken="l")),
     (jobs.JobTimeoutUpdate(1, 2, "l"), gateway.UpdateJobTimeoutRequest(jobKey=1, timeout=2, jobLeaseToken="l")),
     (
-        events.MessagePublication("n", "k", 1, "i", "{}", "t"),
+        events.MessagePublication("n", "k", 1, "i", "{}", "t", "b"),
         gateway.PublishMessageRequest(
-            name="n", correlationKey="k", timeToLive=1, messageId="i", variables="{}", tenantId="t"
+            name="n", correlationKey="k", timeToLive=1, messageId="i", variables="{}", tenantId="t", businessId=b"b"
         ),
     ),
     (events.PublishedMessage(1), gateway.PublishMessageResponse(key=1, tenantId="<default>")),

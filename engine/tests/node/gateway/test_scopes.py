@@ -39,7 +39,8 @@ METHODS_BY_SCOPE = {
     Scope.WORK_JOBS: """ActivateJobs StreamActivatedJobs CompleteJob FailJob ThrowError UpdateJobRetries
         UpdateJobTimeout""",
     Scope.WRITE_INSTANCES: """CreateProcessInstance CreateProcessInstanceWithResult CancelProcessInstance
-        ModifyProcessInstance MigrateProcessInstance SetVariables ResolveIncident EvaluateDecision""",
+        ModifyProcessInstance MigrateProcessInstance SetVariables ResolveIncident EvaluateDecision
+        AssignProcessInstanceBusinessId""",
     Scope.PUBLISH: "PublishMessage BroadcastSignal",
     Scope.DEPLOY: "DeployResource DeployProcess",
     Scope.DELETE_MODELS: "DeleteResource",

@@ -16,6 +16,7 @@ from flowplane_engine.node.gateway.declaration import Timing, command
 from flowplane_engine.node.gateway.grpc_messages.encoding import NoValues
 from flowplane_engine.node.gateway.grpc_messages.instances import (
     ElementChanges,
+    IdAssignment,
     IncidentResolution,
     InstanceCancellation,
     InstanceMigration,
@@ -28,7 +29,6 @@ from flowplane_engine.node.gateway.own_protocol import (
     Changed,
     Done,
     Found,
-    IdAssignment,
     InstanceModification,
     OverdueTimerCounts,
     OverdueTimerSearch,
@@ -59,11 +59,11 @@ def cancel_instance(partition: Partition, request: InstanceCancellation) -> NoVa
     return NoValues()
 
 
-@command("AssignBusinessId", IdAssignment, Done, home=ByKey())
-def assign_business_id(partition: Partition, request: IdAssignment) -> Done:
+@command("AssignProcessInstanceBusinessId", IdAssignment, NoValues, home=ByKey(), scope=Scope.WRITE_INSTANCES)
+def assign_business_id(partition: Partition, request: IdAssignment) -> NoValues:
     """Give a running instance its business id."""
     partition.begin(partition.engine.assign_business_id, request.key, check_business_id(request.business_id))
-    return Done()
+    return NoValues()
 
 
 @command("ChangeSuspension", SuspensionChange, Changed, home=ByKey())

@@ -126,6 +126,8 @@ class ActivatedJob(GrpcMessage):
             buffer.userTask.CopyFrom(gateway.UserTaskProperties(**msgspec.to_builtins(self.user_task)))
         if self.tags or self.business_id:
             add_labels(buffer, self.tags, self.business_id)
+            if self.business_id:
+                buffer.clientBusinessId = self.business_id
         if self.root_key:
             buffer.rootProcessInstanceKey = str(self.root_key)
         self.encoded = buffer.SerializeToString()

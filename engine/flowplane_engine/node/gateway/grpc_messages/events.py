@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Self
+
 from msgspec import field
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
@@ -9,6 +11,7 @@ from flowplane_engine.node.gateway.grpc_messages.encoding import (
     GrpcMessage,
     encoded_as,
 )
+from flowplane_engine.node.gateway.grpc_messages.labels import decode_business_id
 from flowplane_engine.node.gateway.protocol import gateway
 
 
@@ -22,7 +25,32 @@ class MessagePublication(GrpcMessage):
     message_id: str = ""
     variables: str = ""
     tenant_id: str = ""
-    business_id: str = field(default="", name="messageBusinessId")
+    business_id: str = ""
+
+    def SerializeToString(self) -> bytes:  # noqa: N802
+        """See `GrpcMessage`."""
+        buffer = gateway.PublishMessageRequest(
+            name=self.name,
+            correlationKey=self.correlation_key,
+            timeToLive=self.ttl_ms,
+            messageId=self.message_id,
+            variables=self.variables,
+            tenantId=self.tenant_id,
+        )
+        if self.business_id:
+            buffer.businessId = self.business_id.encode()
+        return buffer.SerializeToString()
+
+    @classmethod
+    def FromString(cls, content: bytes) -> Self:  # noqa: N802
+        """See `GrpcMessage`."""
+        buffer = gateway.PublishMessageRequest.FromString(content)
+        message = cls(
+            buffer.name, buffer.correlationKey, buffer.timeToLive, buffer.messageId, buffer.variables, buffer.tenantId
+        )
+        if buffer.businessId:
+            message.business_id = decode_business_id(buffer.businessId)
+        return message
 
 
 @encoded_as(gateway.PublishMessageResponse)

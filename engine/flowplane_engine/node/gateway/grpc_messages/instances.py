@@ -14,7 +14,13 @@ from flowplane_engine.node.gateway.grpc_messages.encoding import (
     has_wrong_type,
     read_part,
 )
-from flowplane_engine.node.gateway.grpc_messages.labels import add_ends, add_labels, read_ends, read_labels
+from flowplane_engine.node.gateway.grpc_messages.labels import (
+    add_ends,
+    add_labels,
+    decode_business_id,
+    read_ends,
+    read_labels,
+)
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -148,6 +154,27 @@ class InstanceCancellation(GrpcMessage):
     """Cancels a process instance."""
 
     key: int = field(name="processInstanceKey")
+
+
+@encoded_as(gateway.AssignProcessInstanceBusinessIdRequest)
+class IdAssignment(GrpcMessage):
+    """Gives a running instance a business id."""
+
+    key: int
+    business_id: str
+
+    def SerializeToString(self) -> bytes:  # noqa: N802
+        """See `GrpcMessage`."""
+        buffer = gateway.AssignProcessInstanceBusinessIdRequest(
+            processInstanceKey=self.key, businessId=self.business_id.encode()
+        )
+        return buffer.SerializeToString()
+
+    @classmethod
+    def FromString(cls, content: bytes) -> Self:  # noqa: N802
+        """See `GrpcMessage`."""
+        buffer = gateway.AssignProcessInstanceBusinessIdRequest.FromString(content)
+        return cls(buffer.processInstanceKey, decode_business_id(buffer.businessId))
 
 
 @encoded_as(gateway.MigrateProcessInstanceRequest)

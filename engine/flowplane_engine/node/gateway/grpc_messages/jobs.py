@@ -12,6 +12,7 @@ from flowplane_engine.node.gateway.grpc_messages.encoding import (
     GrpcMessage,
     encoded_as,
 )
+from flowplane_engine.node.gateway.grpc_messages.labels import decode_business_id
 from flowplane_engine.node.gateway.protocol import gateway
 
 _CORRECTED_LISTS: Final = ("candidateUsers", "candidateGroups")
@@ -47,14 +48,16 @@ class JobCompletion(GrpcMessage):
         if self.result is not None:
             buffer.result.append(_encode_result(self.result))
         if self.business_id:
-            buffer.assignedBusinessId = self.business_id
+            buffer.businessId = self.business_id.encode()
         return buffer.SerializeToString()
 
     @classmethod
     def FromString(cls, content: bytes) -> Self:  # noqa: N802
         """See `GrpcMessage`."""
         buffer = gateway.CompleteJobRequest.FromString(content)
-        completion = cls(buffer.jobKey, buffer.variables, buffer.jobLeaseToken, None, buffer.assignedBusinessId)
+        completion = cls(buffer.jobKey, buffer.variables, buffer.jobLeaseToken)
+        if buffer.businessId:
+            completion.business_id = decode_business_id(buffer.businessId)
         if buffer.result:
             completion.result = _decode_result(b"".join(buffer.result))
         return completion

@@ -32,6 +32,14 @@ def read_labels(message: _Labelled) -> tuple[tuple[str, ...], str]:
         raise invalid_argument("A tag or the businessId is not valid UTF-8.") from None
 
 
+def decode_business_id(content: bytes) -> str:
+    """Return the business id of a message, a job's completion or an assignment. Raises `Refused`."""
+    try:
+        return content.decode()
+    except UnicodeError:
+        raise invalid_argument("The businessId is not valid UTF-8.") from None
+
+
 def add_labels[Message: _Labelled](message: Message, tags: Iterable[str], business_id: str) -> Message:
     """Return the message with these tags and this business id."""
     for tag in tags:
