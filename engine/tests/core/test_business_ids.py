@@ -192,6 +192,36 @@ def test_only_the_partition_of_an_id_starts_an_instance_with_it():
     assert {leader.state.format for leader in cluster.leaders.values()} == {8}
 
 
+def call_from_camunda7(process_id, called, mapping=""):
+    return f"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+        xmlns:c="http://camunda.org/schema/1.0/bpmn"><process id="{process_id}" isExecutable="true">
+        <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="call"/>
+        <callActivity id="call" calledElement="{called}"><extensionElements>{mapping}</extensionElements></callActivity>
+        </process></definitions>""".encode()
+
+
+@pytest.mark.parametrize(
+    ("setting", "mapping", "expected"),
+    [(None, "", "root"), ("own", "", "own"), ("", "", None), ("own", '<c:in businessKey="key"/>', "key")],
+)
+def test_a_camunda7_call_without_a_business_key_passes_on_its_callers_id(setting, mapping, expected):
+    scenario = Scenario(CHILD, b.process(b.start(), b.call("call", "middle", business_id=setting)))
+    middle = call_from_camunda7("middle", "child", mapping)
+    scenario.do(scenario.engine.deploy, [("middle.bpmn", middle)], choice=DialectChoice.CAMUNDA7)
+    scenario.start(business_id="root")
+    assert scenario.complete("inner")["id"] == expected
+
+
+def test_a_called_camunda7_instance_inherits_no_business_key():
+    scenario = Scenario(CHILD, b.process(b.start(), b.call("call", "upper", business_id="own")))
+    for name, called in ("upper", "lower"), ("lower", "child"):
+        model = call_from_camunda7(name, called)
+        scenario.do(scenario.engine.deploy, [(f"{name}.bpmn", model)], choice=DialectChoice.CAMUNDA7)
+    scenario.start(business_id="root")
+    keys = {it.element.id: it.business_id for it in scenario.engine.state.instances.values()}
+    assert (keys["upper"], keys["lower"]) == ("own", "")
+
+
 def test_all_of_it_waits_for_the_end_of_an_upgrade():
     scenario = Scenario(ORDER)
     engine = scenario.engine

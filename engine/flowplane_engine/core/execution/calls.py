@@ -102,9 +102,8 @@ class Calls:
         if len(variables) > MIN_COPIED_BYTES and self._tokens.can_use_format(SHARED_VARIABLES_FORMAT):
             require_format(self._tokens, SHARED_VARIABLES_FORMAT, SHARED_VARIABLES_FORMAT)
         caller = instance.process_instance
-        # An instance stores its id only if that may differ from the one of its top-level instance.
-        if own_id is None and caller.parent is not None and (caller.business_id or caller.lacks_business_id):
-            own_id = caller.business_id
+        if own_id is None:
+            own_id = find_inherited_id(caller)
         called = self._tokens.start(
             process,
             variables,
@@ -145,6 +144,13 @@ class Calls:
             depth += 1 + last_depth
         self._last_call = instance.key, depth
         return depth
+
+
+def find_inherited_id(caller: ElementInstance) -> str | None:
+    """Return the business id that a called instance must store, or None if it reads that of its top-level instance."""
+    if caller.parent is not None and (caller.business_id or caller.lacks_business_id):
+        return caller.business_id
+    return None
 
 
 def _evaluate_business_id(element: Element, expression: Expression, context: Context) -> str:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.core.execution.calls import find_inherited_id
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.tasks.user_tasks import decode_headers, prepare_headers
@@ -102,10 +103,22 @@ def plan_call(tokens: Tokens, step: JuelStep, settings: Settings, process: Proce
         business_key = settings.business_key.evaluate(step.context, "string", "null") or ""
     if len(business_key) > _MAX_BUSINESS_KEY_LENGTH:
         raise CannotContinue(IncidentReason.LIMIT, f"A business key has at most {_MAX_BUSINESS_KEY_LENGTH} characters.")
-    traceparent = instance.process_instance.traceparent
-    return lambda: tokens.begin(
-        tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent, business_id=business_key)
-    )
+
+    def start() -> None:
+        caller = instance.process_instance
+        own_id = business_key or find_inherited_id(caller)
+        called = tokens.start(
+            process,
+            variables,
+            parent_key=instance.key,
+            traceparent=caller.traceparent,
+            # A Camunda 7 process would read a stored id as its business key, which it never inherits.
+            business_id=business_key if process.is_camunda7 else own_id or "",
+            lacks_business_id=own_id == "",
+        )
+        tokens.begin(called)
+
+    return start
 
 
 def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: Settings) -> Callable[[], None]:
