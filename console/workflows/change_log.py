@@ -8,6 +8,7 @@ from http import HTTPStatus
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
+from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, InvalidRequest, StaleGeneration
@@ -113,5 +114,12 @@ def _read(page: ViewPage, key: int) -> Json:
         "plan": plan,
         "may_undo": not plan["refusal"] and set(list_needed(plan)) <= page.actor.permissions,
         "undo_url": page.url("change_undo", key),
-        "setting_url": page.url(SETTING_PAGES.get(change["kind"], "changes")),
+        "setting_url": _find_setting_url(page, change["kind"]),
     }
+
+
+def _find_setting_url(page: ViewPage, kind: str) -> str:
+    # The credentials are not among the view's pages.
+    if kind == "job_types":
+        return reverse("console:credentials", args=[page.cluster.row.pk])
+    return page.url(SETTING_PAGES.get(kind, "changes"))

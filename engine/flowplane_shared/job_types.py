@@ -13,6 +13,8 @@ LIMITED_SCOPE: Final = "jobs:work_listed"
 COMPATIBLE_SCOPES: Final = frozenset({LIMITED_SCOPE, "messages:publish"})
 # Its tokens have an audience with this suffix. Releases that have no lists refuse it.
 LIMITED_SUFFIX: Final = "/listed"
+# Its tokens have the lowest valid revision of its list in this claim, because a node keeps only recent revocations.
+REVISION_CLAIM: Final = "job_types_rev"
 # Only Flowplane's own token for a change of a list has this scope.
 WRITE_SCOPE: Final = "job_types:write"
 

@@ -77,7 +77,6 @@ def set_job_types(
     policy.enforce(policy.job_types_refusal(cluster.situation))
     body = {
         "job_types": list(job_types),
-        "min_revision": credential.job_types_revision,
         "next_revision": credentials.choose_list_revision(credential),
         "other_client_ids": credentials.list_limited_clients(credential),
     }

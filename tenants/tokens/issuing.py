@@ -14,7 +14,7 @@ from django.db.models import Q, Subquery
 from django.db.models.functions import Now
 
 from common.errors import NotFound, Temporary
-from flowplane_shared.job_types import LIMITED_SCOPE, LIMITED_SUFFIX
+from flowplane_shared.job_types import LIMITED_SCOPE, LIMITED_SUFFIX, REVISION_CLAIM
 from tenants.actor import Actor
 from tenants.cluster_scopes import KNOWN_SCOPES
 from tenants.errors import DEBT_REASON, InvalidClient, InvalidScope, InvalidTarget
@@ -201,6 +201,8 @@ def _sign(
         claims["org"] = str(credential.organization_id)
     if last_revocation := max(credential.revocation_number, secret.revocation_number):
         claims["rev"] = last_revocation
+    if credential.is_limited_to_job_types:
+        claims[REVISION_CLAIM] = credential.job_types_revision
     if granted:
         claims["scope"] = granted
     # Clients of engines fail if the response has another scope than their request.

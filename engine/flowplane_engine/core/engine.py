@@ -600,12 +600,14 @@ class Engine:
         self,
         client_id: str,
         job_types: list[str],
-        min_revision: int,
         next_revision: int,
         max_format: int = LATEST_FORMAT,
+        *,
+        author: Author | None = None,
     ) -> requests.JobTypeList:
         """Limit a credential to job types, and return its list."""
-        return store_list(self._tokens, client_id, job_types, min_revision, next_revision, max_format)
+        with logging_changes(self._tokens, author, ChangeKind.JOB_TYPES):
+            return store_list(self._tokens, client_id, job_types, next_revision, max_format)
 
     def drop_job_type_lists(self, min_revisions: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
         """Delete the lists of credentials that are older than these revisions."""

@@ -1,5 +1,6 @@
 """The first partition logs its changes within limits, and without a new data format."""
 
+from flowplane_engine.core.commands.engine_settings import read_settings
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import Author
@@ -45,8 +46,19 @@ def test_entries_have_all_that_a_person_can_set():
     assert {"type", *engine.state.changes[0].after} == set(JobLimitInput.__struct_fields__)
     # The tenant id is no setting: it is a part of the first deployment, which has its entry.
     # Nor is an import, whose steps are in the audit trail.
-    logged = {*Limits._fields, "paused", "time_zone"}
+    logged = {*Limits._fields, *read_settings(Controls()), "paused", "time_zone", "job_type_lists"}
     assert set(Controls.__struct_fields__) == {*logged, "pauses", "tenant_id", "current_import"}
+
+
+def test_settings_and_job_types_are_logged_when_they_change():
+    engine = Engine()
+    for revision in 1, 2:
+        engine.change_settings({"unique_business_ids": True}, author=ANN)
+        engine.store_job_type_list("client", ["pay"], revision, author=ANN)
+    assert [(it.kind, it.subject, it.author, it.after) for it in engine.state.changes] == [
+        ("engine_settings", "", "ann", {"unique_business_ids": "true"}),
+        ("job_types", "client", "ann", {"job_types": '["pay"]'}),
+    ]
 
 
 def test_a_process_and_a_form_with_one_id_are_named_once():

@@ -37,7 +37,8 @@ TESTED_APART = {
     "rewind_source",
     "cancel_source_rewind",
 }
-KINDS = set(members_of("LoggedChangeQuery")["kind"]["labels"])
+# No route of the view changes job types, so they are tested in test_credential_job_types.py.
+KINDS = set(members_of("LoggedChangeQuery")["kind"]["labels"]) - {"job_types"}
 UNDONE, FINAL = True, False
 
 

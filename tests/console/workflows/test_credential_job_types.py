@@ -90,7 +90,7 @@ def test_scopes_that_would_bypass_a_list_are_refused(create):
         assert "would bypass its list" in refusal["detail"]
 
 
-def test_only_a_loss_of_job_types_revokes_the_earlier_lists(create):
+def test_each_change_of_job_types_revokes_the_earlier_lists(create):
     worker = create(scopes=[LIMITED])
     assert (worker.read(), worker.poll("pack")) == ({"is_limited": True, "job_types": []}, 403)
     client_id = worker.created["client_id"]
@@ -104,12 +104,41 @@ def test_only_a_loss_of_job_types_revokes_the_earlier_lists(create):
     ):
         assert change().status_code == 200
         revisions.append(worker.list_min_revisions()[client_id])
-    assert revisions[0] == revisions[1] < revisions[2] < revisions[3] == revisions[4]
+    assert revisions[0] < revisions[1] < revisions[2] < revisions[3] == revisions[4]
     assert worker.read()["job_types"] == []
 
     worker.client.delete(worker.url)
 
     assert worker.list_min_revisions()[client_id] > revisions[4]
+
+
+def test_a_token_gets_no_job_by_an_earlier_list_even_if_the_node_lacks_the_revocation(create):
+    worker = create(scopes=[LIMITED])
+    worker.limit("pack", "pay")
+    assert worker.poll("pay") == 200
+
+    # The cluster now has what a restore brings back: a list from before the last change.
+    Credential.objects.filter(pk=worker.created["id"]).update(job_types_revision=9 * 10**12)
+
+    assert (worker.poll("pay"), worker.poll("pack")) == (403, 403)
+    worker.limit("pack")
+    assert (worker.poll("pay"), worker.poll("pack")) == (403, 200)
+
+
+def test_the_change_log_has_each_list_with_its_author(create, view, browser, bob):
+    worker = create(scopes=[LIMITED])
+    for job_types in ("pay", "pack"), ("pack", "pay"), ("pack",):
+        worker.limit(*job_types)
+
+    wanted = {"kind": "job_types", "name": worker.created["client_id"]}
+    last, first = worker.client.get(f"/api/v1{view}/changes", wanted).json()["items"]
+
+    assert first["action"] == "created"
+    assert last["differences"] == [{"name": "job_types", "before": '["pack","pay"]', "after": '["pack"]'}]
+    assert last["changed_by"]
+    page = browser(bob).get(f"{view}/changes/{last['id']}").text
+    assert "Enter the earlier job types" in page
+    assert f'href="{view.removesuffix("/view")}/credentials"' in page
 
 
 def test_a_release_without_lists_gets_no_limited_credential(create, cluster, api, bob):

@@ -89,6 +89,11 @@ def _read_settings(state: State) -> dict[str, Fields]:
     return {"": encode_fields(read_settings(state.controls))}
 
 
+def _read_job_types(state: State) -> dict[str, Fields]:
+    lists = state.controls.job_type_lists
+    return {client_id: encode_fields({"job_types": listed.job_types}) for client_id, listed in lists.items()}
+
+
 _READERS: Final[dict[str, Callable[[State], dict[str, Fields]]]] = {
     ChangeKind.CLUSTER_VARIABLE: _read_variables,
     ChangeKind.JOB_LIMIT: _read_job_limits,
@@ -96,6 +101,7 @@ _READERS: Final[dict[str, Callable[[State], dict[str, Fields]]]] = {
     ChangeKind.LIMITS: _read_limits,
     ChangeKind.TIME_ZONE: _read_time_zone,
     ChangeKind.ENGINE_SETTINGS: _read_settings,
+    ChangeKind.JOB_TYPES: _read_job_types,
 }
 
 

@@ -27,23 +27,19 @@ def store_list(
     tokens: Tokens,
     client_id: str,
     job_types: Collection[str],
-    min_revision: int,
     next_revision: int,
     max_format: int,
 ) -> JobTypeList:
-    """Replace a credential's list, and return it. It keeps its revision if it is valid and loses no job type.
+    """Replace a credential's list, and return it with a new revision.
+
+    A list that only grows needs one too, because a restore may have hidden a longer list with its present revision.
 
     Raises:
         CommandRejected: the lists would be too large, or a node could not read them.
     """
     controls = tokens.state.controls
     stored = controls.job_type_lists.get(client_id)
-    if stored is None or stored.revision < min_revision:
-        revision = next_revision
-    elif set(stored.job_types).issubset(job_types):
-        revision = stored.revision
-    else:
-        revision = max(next_revision, stored.revision + 1)
+    revision = next_revision if stored is None else max(next_revision, stored.revision + 1)
     new = JobTypeList(tuple(sorted(set(job_types))), revision)
     lists = {**controls.job_type_lists, client_id: new}
     if sum(_measure(name, listed) for name, listed in lists.items()) > MAX_TOTAL_BYTES:

@@ -30,6 +30,7 @@ class ChangeKind(StrEnum):
     LIMITS = "limits"
     TIME_ZONE = "time_zone"
     ENGINE_SETTINGS = "engine_settings"
+    JOB_TYPES = "job_types"
     RETENTION = "retention"
     WEBHOOK = "webhook"
     EXPORT = "export"

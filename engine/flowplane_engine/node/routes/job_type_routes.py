@@ -28,13 +28,11 @@ class NewJobTypes(Input, kw_only=True):
     """A credential's whole list.
 
     Attributes:
-        min_revision: a list with a lower revision counts as missing.
-        next_revision: the time in milliseconds. It becomes the revision unless the list only grows.
+        next_revision: the time in milliseconds. The list gets at least this revision.
         other_client_ids: all other limited credentials. A cluster from a backup may have the lists of strangers.
     """
 
     job_types: Annotated[list[_JobType], msgspec.Meta(min_length=1, max_length=MAX_JOB_TYPES)]
-    min_revision: _Revision = 0
     next_revision: _Revision = 0
     other_client_ids: set[str] | None = None
 
@@ -65,6 +63,6 @@ async def store_job_type_list(request: GatewayRequest, body: NewJobTypes) -> Job
         if strangers := lists.keys() - body.other_client_ids - {request.name}:
             outdated = job_type_lists.MinRevisions(dict.fromkeys(strangers, body.next_revision - _GRACE_MS))
             await request.commands.run(job_type_lists.drop_lists, outdated)
-    new = job_type_lists.NewJobTypeList(request.name, body.job_types, body.min_revision, body.next_revision)
+    new = job_type_lists.NewJobTypeList(request.name, body.job_types, body.next_revision)
     stored = (await request.commands.run(job_type_lists.store_list, new)).lists[request.name]
     return {"job_types": stored.job_types, "revision": stored.revision}

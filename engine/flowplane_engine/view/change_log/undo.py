@@ -144,6 +144,8 @@ def _plan_steps(change: Change, current: Current, wanted: Fields | None) -> list
         return _plan_deployment(change, current.fields or {}, current.running_count)
     if change.kind == ChangeKind.CLUSTER_VARIABLE:
         return [_plan_variable(change.subject, current.fields, wanted)]
+    if change.kind == ChangeKind.JOB_TYPES:
+        raise _Impossible("A list changes only together with its credential. Enter the earlier job types there.")
     if wanted is None:
         step = _plan_deletion(change.kind, change.subject)
     elif change.kind in _OUTBOUND:

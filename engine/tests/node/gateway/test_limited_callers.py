@@ -342,8 +342,8 @@ async def test_pyzeebe_reports_a_foreign_type_and_works_on_its_own(site, caplog)
 def test_a_revoked_list_allows_nothing_and_is_deleted(site):
     worker, neighbour = Worker(site), Worker(site, "pack")
     assert worker.limit("pack", next_revision=5) == 5
-    assert worker.limit("pack", "pay", min_revision=5, next_revision=6) == 5
-    assert worker.limit("pay", min_revision=5, next_revision=7) == 7
+    assert worker.limit("pack", "pay", next_revision=4) == 6
+    assert worker.limit("pay", next_revision=7) == 7
     site.revoke_lists(worker.client_id, 7)
     assert worker.poll("pay").status_code == 200
 
@@ -352,7 +352,7 @@ def test_a_revoked_list_allows_nothing_and_is_deleted(site):
     assert "has no such list" in worker.poll("pay").json()["detail"]
     wait_until(lambda: worker.read_list() == [])
     assert neighbour.read_list() == ["pack"]
-    assert worker.limit("pay", min_revision=8, next_revision=9) == 9
+    assert worker.limit("pay", next_revision=9) == 9
     assert worker.poll("pay").status_code == 200
 
 
@@ -368,8 +368,8 @@ def test_a_change_drops_the_old_lists_of_strangers(site):
 def test_lists_are_bounded_and_need_all_nodes_upgraded():
     engine = Engine()
     with pytest.raises(CommandRejected, match=r"need release 1\.10\.0 on all nodes"):
-        engine.store_job_type_list("client", ["pack"], 0, 1, max_format=7)
-    engine.store_job_type_list("client", ["x" * (MAX_TOTAL_BYTES - 100)], 0, 1)
+        engine.store_job_type_list("client", ["pack"], 1, max_format=7)
+    engine.store_job_type_list("client", ["x" * (MAX_TOTAL_BYTES - 100)], 1)
     with pytest.raises(CommandRejected, match="at most 256 kB"):
-        engine.store_job_type_list("other", ["y" * 100], 0, 1)
+        engine.store_job_type_list("other", ["y" * 100], 1)
     assert (engine.state.format, list(engine.state.controls.job_type_lists)) == (8, ["client"])

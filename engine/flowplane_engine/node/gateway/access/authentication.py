@@ -16,7 +16,7 @@ from flowplane_engine.node.gateway.limited_callers import REVISION_PREFIX
 from flowplane_engine.node.server.admission import FLOWPLANE, NOBODY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
-from flowplane_shared.job_types import COMPATIBLE_SCOPES, LIMITED_SCOPE, LIMITED_SUFFIX
+from flowplane_shared.job_types import COMPATIBLE_SCOPES, LIMITED_SCOPE, LIMITED_SUFFIX, REVISION_CLAIM
 from flowplane_shared.sleep import PASSIVE_SCOPE
 
 if TYPE_CHECKING:
@@ -226,7 +226,8 @@ class TokenVerifier:
             if LIMITED_SCOPE in scopes:
                 scopes &= COMPATIBLE_SCOPES
                 revisions = self._revocations.min_list_revisions if self._revocations else {}
-                scopes.add(f"{REVISION_PREFIX}{revisions.get(str(claims.get('sub')), 0)}")
+                min_revision = max(revisions.get(str(claims.get("sub")), 0), int(claims.get(REVISION_CLAIM, 0)))
+                scopes.add(f"{REVISION_PREFIX}{min_revision}")
             scopes.add(Scope.CREDENTIAL.value)
             scopes.discard(PASSIVE_SCOPE)
             # A credential has no tasks of its own, so one scope stands for both.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.requests import JobTypeList
+from flowplane_engine.node.gateway.authors import find_author
 from flowplane_engine.node.gateway.declaration import command
 from flowplane_engine.node.gateway.own_protocol import Done, OwnMessage
 from flowplane_engine.node.gateway.routing import AllCells, FirstPartition
@@ -18,7 +19,6 @@ class NewJobTypeList(OwnMessage):
 
     client_id: str
     job_types: list[str]
-    min_revision: int
     next_revision: int
 
 
@@ -47,9 +47,9 @@ def store_list(partition: Partition, request: NewJobTypeList) -> JobTypeLists:
         partition.engine.store_job_type_list,
         request.client_id,
         request.job_types,
-        request.min_revision,
         request.next_revision,
         partition.host.find_common_format(),
+        author=find_author(),
         is_finishing=True,
     )
     return JobTypeLists({request.client_id: stored})
