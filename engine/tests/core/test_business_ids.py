@@ -192,6 +192,24 @@ def test_only_the_partition_of_an_id_starts_an_instance_with_it():
     assert {leader.state.format for leader in cluster.leaders.values()} == {8}
 
 
+def test_a_waiting_message_still_starts_after_a_salvage_has_discarded_the_switch():
+    cluster = Partitions(BY_MESSAGE)
+    kept = list(cluster.records[1])
+    cluster.do(1, "change_settings", {"unique_business_ids": True})
+    cluster.settle()
+    for _ in range(2):
+        cluster.leaders[2].publish_message("order", "", ttl_ms=60_000, business_id=key_at(2))
+    cluster.settle()
+    cluster.salvage(1, kept)
+    cluster.settle()
+    state = cluster.leaders[2].state
+    assert state.controls.unique_business_ids is False
+
+    cluster.do(2, "cancel_instance", state.find_id_holder("process", key_at(2)))
+
+    assert len(cluster.jobs("work")) == 1
+
+
 def call_from_camunda7(process_id, called, mapping=""):
     return f"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
         xmlns:c="http://camunda.org/schema/1.0/bpmn"><process id="{process_id}" isExecutable="true">

@@ -91,12 +91,26 @@ def test_all_partitions_agree_after_a_salvage_has_discarded_a_change(salvaged, b
         cluster.settle()
     kept = list(cluster.records[salvaged])
     cluster.do(1, "change_cluster_variable", ClusterVariable("A", value=b"2"))
+    cluster.do(1, "change_settings", {"unique_business_ids": True})
+    cluster.do(1, "store_job_type_list", "client", ["pay"], 1)
     cluster.settle()
     cluster.salvage(salvaged, kept)
     cluster.settle()
     for partition in cluster.ids:
         cluster.start(partition)
     assert [variables for _, variables in cluster.jobs("pay")] == [{"it": expected}] * 3
+    for controls in (leader.state.controls for leader in cluster.leaders.values()):
+        assert bool(controls.unique_business_ids) == bool(controls.job_type_lists) == (salvaged != 1)
+
+
+def test_a_salvage_takes_back_a_pause_and_keeps_the_format_of_its_release():
+    cluster = Partitions(b.process(b.start(), b.service_task("pay")))
+    kept = list(cluster.records[1])
+    cluster.do(1, "pause_process", "process", 5)
+    cluster.settle()
+    cluster.salvage(1, kept)
+    cluster.settle()
+    assert [(it.state.controls.paused, it.state.format) for it in cluster.leaders.values()] == [((), 5)] * 3
 
 
 def test_they_wait_for_the_last_node_of_an_upgrade():

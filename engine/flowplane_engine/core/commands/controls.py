@@ -45,7 +45,12 @@ def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
 
 def adopt_controls(tokens: Tokens, controls: Controls) -> None:
     """Replace this partition's controls."""
+    if controls.unique_business_ids is None and tokens.state.controls.unique_business_ids is not None:
+        # A salvage has discarded the switch, but messages may still wait for the ids that it has locked here.
+        controls = replace(controls, unique_business_ids=False)
     if controls != tokens.state.controls:
+        # The format tells a salvaged first partition that this one may have controls to take back.
+        require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
         before, after = (it.current_import and it.current_import.id for it in (tokens.state.controls, controls))
         if before != after:
             require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)

@@ -8,7 +8,7 @@ from flowplane_engine.core.commands.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records.events import PartitionAdded, RequestsDelivered
 from flowplane_engine.core.records.requests import Renumber, Subscribe
-from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.core.state.listings import list_waits
 from flowplane_engine.core.tables.instances import MessageSubscription
 
@@ -41,14 +41,15 @@ def repeat_requests(sender: State, receiver: int, *, is_other_cell: bool = False
 
 
 def take_back_lost_settings(tokens: Tokens, receiver: int, receiver_format: int) -> None:
-    """Send the cluster variables and job limits again, because the receiver may have changes that this log has lost.
+    """Send all that people have set again, because the receiver may have changes that this log has lost.
 
-    People see only those of the first partition, so they could not notice that another one differs.
+    People see only the settings of the first partition, so they could not notice that another one differs.
     """
     state = tokens.state
-    if state.partition == FIRST_PARTITION and max(state.format, receiver_format) >= FLOW_CONTROL_FORMAT:
-        require_format(tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-        for request in state.list_variables_and_limits():
+    needed = min(max(state.format, receiver_format), FLOW_CONTROL_FORMAT)
+    if state.partition == FIRST_PARTITION and needed >= CONTROLS_FORMAT:
+        require_format(tokens, needed, needed)
+        for request in state.list_settings():
             tokens.send(receiver, request)
         # The lost records may have been adding a partition, of which only some others have heard.
         for count in range(state.message_partitions, state.partitions):

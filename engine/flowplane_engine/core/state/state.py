@@ -860,12 +860,8 @@ class State:
         """Yield what people have set for the whole cluster, for a partition that lacks it."""
         yield self.controls
         if self.format >= FLOW_CONTROL_FORMAT:
-            yield from self.list_variables_and_limits()
-
-    def list_variables_and_limits(self) -> list[PartitionRequest]:
-        """Return the requests that give another partition the cluster variables and job limits of this one."""
-        variables = SetClusterVariables(self.cluster_variables.rows, is_complete=True)
-        return [variables, *self.job_shares.list_empty_grants()]
+            yield SetClusterVariables(self.cluster_variables.rows, is_complete=True)
+            yield from self.job_shares.list_empty_grants()
 
     def find_top_priority(self, job_type: str) -> int:
         """Return the highest priority among a type's ready jobs, or 0 without any."""
