@@ -66,7 +66,8 @@ def overview(page: ViewPage) -> HttpResponse:
 def process_list(page: ViewPage) -> HttpResponse:
     """List the deployed processes, as a page or as the menu beside a process's name."""
     processes = page.query("processes")["items"]
-    if page.request.headers.get("HX-Target") == "process-choices":
+    # htmx puts the tag before the id. A page that was opened before an upgrade may send only the id.
+    if page.request.headers.get("HX-Target", "").rpartition("#")[2] == "process-choices":
         return page.render("home/choices", {"processes": sorted(processes, key=lambda it: fold(it["name"]))})
     may_select = page.can_use(Feature.LIMITS) and Permission.WORKFLOWS_WRITE in page.actor.permissions
     return page.render_list("processes", {"processes": processes, "may_select": may_select}, processes)

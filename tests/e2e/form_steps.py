@@ -30,7 +30,8 @@ HOSTILE = [
     {"type": "textfield", "key": "markup", "label": "{{markup}}", "description": MARKUP},
 ]
 _CALL = """async ([url, method, body]) => {
-  const headers = { ...JSON.parse(document.body.getAttribute("hx-headers")), "Content-Type": "application/json" };
+  const token = JSON.parse(document.body.getAttribute("hx-headers:inherited"));
+  const headers = { ...token, "Content-Type": "application/json" };
   const response = await fetch(url, body ? { method, headers, body } : {});
   if (!response.ok) throw new Error(await response.text());
   return response.json();

@@ -25,9 +25,10 @@ _RUN_AXE = """async () => {
 _HOLD_POLLS = """() => {
   const isFrequent = (it) => /every ([1-9]|10)s/.test(it.getAttribute("hx-trigger"));
   const pollers = [...document.querySelectorAll("[hx-trigger]")].filter(isFrequent);
-  const drop = (event) => pollers.includes(event.target) && !event.detail.triggeringEvent && event.preventDefault();
-  document.addEventListener("htmx:confirm", drop);
-  window.releasePolls = () => document.removeEventListener("htmx:confirm", drop);
+  const isPoll = (event) => pollers.includes(event.target) && event.detail.ctx.sourceEvent.type === "every";
+  const drop = (event) => isPoll(event) && event.preventDefault();
+  document.addEventListener("htmx:before:request", drop);
+  window.releasePolls = () => document.removeEventListener("htmx:before:request", drop);
 }"""
 # A filter's menu lists the user's own names, which can be longer than any of the tests'.
 _ADD_LONG_OPTIONS = """() => document.querySelectorAll(".filters > select").forEach((menu) => {

@@ -203,8 +203,8 @@ class BrowserUser:
         self.page.get_by_role("button", name=name, exact=True).click()
 
     def _record_error(self, message: ConsoleMessage) -> None:
-        # htmx logs these two when a click leaves the page during a poll. A failed request also logs its cause.
-        is_cancelled = message.text.startswith(("htmx:afterRequest", "htmx:sendAbort"))
+        # htmx logs this when a click leaves the page during a poll. A failed request also logs its cause.
+        is_cancelled = message.text.startswith("htmx: htmx:error: Failed to fetch")
         if message.type in ("error", "warning") and not is_cancelled:
             self.errors.append(f"{self.page.url}: {message.text}")
 

@@ -34,7 +34,7 @@
 
   // The list as the server has sent it, without what scripts and the reader have changed since.
   let html = "";
-  pane?.addEventListener("htmx:afterSwap", ({ detail }) => { html = detail.xhr.responseText; });
+  pane?.addEventListener("htmx:after:swap", ({ detail }) => { html = detail.ctx.text; });
 
   const load = async (url) => {
     await htmx.ajax("GET", url, { source: pane, target: pane, headers: { "List-Pane": "1", "Request-Cause": "input" } });

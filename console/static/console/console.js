@@ -94,8 +94,10 @@
       if (entered !== null) htmx.trigger(event.target, "finder-open");
     });
   }
-  document.addEventListener("htmx:afterRequest", ({ target, detail }) => {
-    if (!detail.successful && target.matches(".matches .pending")) target.classList.remove("pending");
+  document.addEventListener("htmx:finally:request", ({ detail }) => {
+    // An answer would have replaced the item, so its request has failed.
+    const { sourceElement } = detail.ctx;
+    if (sourceElement.matches(".matches .pending")) sourceElement.classList.remove("pending");
   });
 
   document.addEventListener("keyup", (event) => {

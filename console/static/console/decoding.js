@@ -158,7 +158,7 @@
     input.focus();
     enqueue(() => storeKeys([]));
   });
-  document.addEventListener("htmx:oobAfterSwap", ({ target }) => {
+  document.addEventListener("htmx:after:settle", ({ target }) => {
     if (!["variables", "step"].includes(target.id)) return;
     show(); // This runs before the next paint, so no row moves.
     enqueue(decodeNewValues);

@@ -22,42 +22,54 @@
   for (const name of ["pointerdown", "keydown", "wheel"]) {
     document.addEventListener(name, () => { touchedAt = Date.now(); }, { passive: true });
   }
-  document.addEventListener("htmx:configRequest", ({ detail }) => {
-    if (detail.triggeringEvent?.isTrusted && !detail.elt.hasAttribute("data-poll")) detail.headers["Request-Cause"] = "input";
-    else if (Date.now() - touchedAt < ATTENDED_MILLISECONDS) detail.headers["Request-Cause"] = "attended-refresh";
+  document.addEventListener("htmx:config:request", ({ detail }) => {
+    const { request, sourceElement, sourceEvent } = detail.ctx;
+    if (sourceEvent.isTrusted && !sourceElement.hasAttribute("data-poll")) request.headers["Request-Cause"] = "input";
+    else if (Date.now() - touchedAt < ATTENDED_MILLISECONDS) request.headers["Request-Cause"] = "attended-refresh";
   });
 
-  document.addEventListener("htmx:beforeRequest", (event) => {
-    const { elt } = event.detail;
-    if (elt.hasAttribute("data-poll") && (document.hidden || elt.closest("[data-paused]"))) event.preventDefault();
+  document.addEventListener("htmx:before:request", (event) => {
+    const source = event.detail.ctx.sourceElement;
+    // htmx would send a queued request even if the previous answer has replaced its form, and so post a comment twice.
+    if (!source.isConnected) event.preventDefault();
+    if (source.hasAttribute("data-poll") && (document.hidden || source.closest("[data-paused]"))) event.preventDefault();
   });
 
-  document.addEventListener("htmx:beforeSwap", ({ detail }) => {
-    const { target, xhr, pathInfo } = detail;
-    if (target.hasAttribute("data-poll") && isInUse(target)) detail.shouldSwap = false;
+  // Other scripts keep a part as it is by cancelling this event.
+  const mayReplace = (part) => !isInUse(part) && part.dispatchEvent(new Event("part-replacing", { bubbles: true, cancelable: true }));
+
+  document.addEventListener("htmx:before:swap", (event) => {
+    const { ctx: { request, response }, tasks } = event.detail;
+    const { target } = tasks.find((it) => it.type === "main");
     // An expired session redirects to the sign-in page, which must not be swapped into this page.
-    if (xhr.responseURL && new URL(xhr.responseURL).pathname !== new URL(pathInfo.requestPath, location.href).pathname) {
-      detail.shouldSwap = false;
+    if (new URL(response.raw.url).pathname !== new URL(request.action, location.href).pathname) {
+      event.preventDefault();
       location.reload();
+    } else if (!response.raw.ok || (target.hasAttribute("data-poll") && isInUse(target))) {
+      // The setting noSwap would still swap the other parts of an error page, and report a success.
+      event.preventDefault();
+    } else {
+      tasks.splice(0, tasks.length, ...tasks.filter((it) => it.type === "main" || mayReplace(it.target)));
     }
   });
 
-  // htmx gives the focus back only within the main target of a swap, so the other parts are handled here.
-  let focusedId = "";
-  document.addEventListener("htmx:oobBeforeSwap", ({ detail }) => {
-    if (isInUse(detail.target)) detail.shouldSwap = false;
-    else if (detail.target.contains(document.activeElement)) focusedId = document.activeElement.id;
-  });
-
-  document.addEventListener("htmx:afterSwap", () => {
-    if (focusedId) document.getElementById(focusedId)?.focus({ preventScroll: true });
-    focusedId = "";
+  document.addEventListener("htmx:after:swap", () => {
     stale.hidden = true;
     const message = document.querySelector("[data-announce]")?.dataset.announce;
     if (message && announcer.textContent !== message) announcer.textContent = message;
   });
 
-  for (const name of ["htmx:sendError", "htmx:responseError"]) {
-    document.addEventListener(name, () => { stale.hidden = false; });
-  }
+  document.addEventListener("htmx:response:error", ({ detail }) => {
+    if (!detail.ctx.response.headers.has("HX-Redirect")) stale.hidden = false;
+  });
+
+  // A browser may cancel the requests of a page that it begins to leave, which fetch reports like a lost connection.
+  const LEAVING_MILLISECONDS = 1000;
+  let leftAt = 0;
+  window.navigation?.addEventListener("navigate", ({ destination }) => {
+    if (!destination.sameDocument) leftAt = Date.now();
+  });
+  document.addEventListener("htmx:error", () => {
+    if (Date.now() - leftAt > LEAVING_MILLISECONDS) stale.hidden = false;
+  });
 })();

@@ -6,8 +6,8 @@
     part.querySelector("details[open]") !== null ||
     [...part.querySelectorAll("input")].some((input) => input === document.activeElement || input.value !== input.defaultValue);
 
-  document.addEventListener("htmx:oobBeforeSwap", ({ detail }) => {
-    if (isInUse(detail.target)) detail.shouldSwap = false;
+  document.addEventListener("part-replacing", (event) => {
+    if (isInUse(event.target)) event.preventDefault();
   });
 
   const selection = document.getElementById("selection");

@@ -110,8 +110,8 @@
   };
 
   // A gesture ends when the element under the fingers is replaced.
-  document.addEventListener("htmx:oobBeforeSwap", ({ detail }) => {
-    if (pinch) detail.shouldSwap = false;
+  document.addEventListener("part-replacing", (event) => {
+    if (pinch) event.preventDefault();
   });
 
   const known = new WeakSet();
