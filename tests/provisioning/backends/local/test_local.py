@@ -463,6 +463,8 @@ def listener(port):
 
 def test_an_engine_inherits_no_environment_and_has_a_private_folder(harness, cluster, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_SECRET_KEY", "do-not-leak")
+    # Nodes do get the authorities that this adds to Python's own.
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
     record, folder = harness.start(cluster), harness.folder(cluster)
     path = Path(f"/proc/{record.process.pid}/environ")
     wait_until(lambda: path.with_name("comm").read_text() == "sleep\n" and bool(path.read_bytes()))
