@@ -19,7 +19,7 @@ from embedded.installing.programs import TOOLS, provide_program
 MODULE = "github.com/nats-io/nats-server/v2"
 VERSION = "2.15.4"
 MODULE_HASH = "h1:raDsEeQGONl5JugX7oBRZO2YyJdixI9cmbS6WmhU9Uo="
-TOOLCHAIN = "go1.27.3"
+TOOLCHAIN = "go1.27.5"
 
 ORIGINS = ("auto", "source", "package")
 # From this version on, Go can download the toolchain by itself.

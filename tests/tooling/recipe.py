@@ -51,7 +51,7 @@ class GoProgram:
     """A program compiled from `path@version`.
 
     Attributes:
-        toolchain: the release of Go, such as "go1.27.3", if the stage names one.
+        toolchain: the release of Go, such as "go1.27.5", if the stage names one.
     """
 
     package: str

@@ -1,6 +1,6 @@
 module flowplane.dev/testbed/box
 
-go 1.26.6
+go 1.27
 
 godebug default=go1.26
 

@@ -1,6 +1,6 @@
 module flowplane.dev/engine/tests/otelcol
 
-go 1.26.0
+go 1.27
 
 tool flowplane.dev/engine/tests/otelcol
 

@@ -1,6 +1,6 @@
 module flowplane.dev/tests/billing
 
-go 1.26.0
+go 1.27
 
 tool github.com/stripe/stripe-mock
 

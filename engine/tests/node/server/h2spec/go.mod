@@ -1,6 +1,6 @@
 module flowplane.dev/engine/tests/node/server
 
-go 1.26.0
+go 1.27
 
 tool github.com/summerwind/h2spec/cmd/h2spec
 

@@ -1,6 +1,6 @@
 module flowplane.dev/dbos-orders
 
-go 1.26.0
+go 1.27
 
 tool flowplane.dev/dbos-orders
 
