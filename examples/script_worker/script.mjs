@@ -70,7 +70,10 @@ function makeExecution(task, variables) {
 export function runScript(task, variables, timeout) {
   const { script, resultVariable } = task.extensionProperties;
   if (!script) throw new Error("The task has no script.");
-  const globals = {
+  // A contextified object would hide the error of a variable that cannot be read, as if the variable did not exist.
+  const context = vm.createContext(vm.constants.DONT_CONTEXTIFY, { microtaskMode: "afterEvaluate" });
+  STRING_METHODS.runInContext(context);
+  Object.assign(context, {
     execution: makeExecution(task, variables),
     S: (value) => new JsonNode(JSON.parse(typeof value === "string" ? value : JSON.stringify(value))),
     print: console.log,
@@ -78,18 +81,17 @@ export function runScript(task, variables, timeout) {
     Java: { type: findClass },
     java: makePackage("java"),
     org: makePackage("org"),
-  };
+  });
   // As in Camunda 7, an assignment changes only the script's own name, and not the process variable.
   const assigned = new Map();
   for (const name of variables.names.filter((each) => each !== "execution")) {
-    Object.defineProperty(globals, name, {
+    // This leaves out a variable with a constant's name, such as NaN, where Object.defineProperty would throw.
+    Reflect.defineProperty(context, name, {
       configurable: true,
       get: () => (assigned.has(name) ? assigned.get(name) : variables.get(name)),
       set: (value) => assigned.set(name, value),
     });
   }
-  const context = vm.createContext(globals, { microtaskMode: "afterEvaluate" });
-  STRING_METHODS.runInContext(context);
   const result = vm.runInContext(script, context, { filename: task.activityId, timeout });
   if (resultVariable) variables.set(resultVariable, result);
 }
