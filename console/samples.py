@@ -57,12 +57,12 @@ SAMPLES = (
     ),
     Sample(
         "java", "Java", (SampleFile("Greet.java"), SampleFile("pom.xml")),
-        "mvn --quiet dependency:copy-dependencies",
+        "mvn --quiet validate dependency:copy-dependencies",
         "java -cp 'target/dependency/*' Greet.java",
     ),
     Sample(
         "node", "Node.js", (SampleFile("greet.mjs"),),
-        "npm init --yes && npm install @camunda8/sdk@8.8",
+        "npm init --yes && npm pkg set 'engines.node=>=26'\nnpm install @camunda8/sdk@8.8",
         "node greet.mjs",
     ),
     Sample(
@@ -83,13 +83,13 @@ curl -fsS -o /dev/null -u "$LOGIN" "$URL/process-definition/key/greet7/start" \
 CAMUNDA7_SAMPLES = (
     Sample(
         "java7", "Java (Camunda 7)", (SampleFile("GreetCamunda7.java"), SampleFile("pom_camunda7.xml")),
-        "mvn --quiet -f pom_camunda7.xml dependency:copy-dependencies -DoutputDirectory=camunda7",
+        "mvn --quiet -f pom_camunda7.xml validate dependency:copy-dependencies -DoutputDirectory=camunda7",
         "java -cp 'camunda7/*' GreetCamunda7.java",
         needs_rest=True, prepare=_DEPLOY_AND_START,
     ),
     Sample(
         "node7", "Node.js (Camunda 7)", (SampleFile("greet_camunda7.mjs"),),
-        "npm init --yes && npm install camunda-external-task-client-js@3.1",
+        "npm init --yes && npm pkg set 'engines.node=>=26'\nnpm install camunda-external-task-client-js@3.1",
         "node greet_camunda7.mjs",
         needs_rest=True, prepare=_DEPLOY_AND_START,
     ),

@@ -85,8 +85,8 @@ PDF_LIBRARIES = (
     SharedLibrary("harfbuzz-subset", ("libharfbuzz-subset0",), "embeds their fonts"),
 )
 JAVA_TOOLS = (
-    Tool("mvn", ("maven",), "fetches servers and the validator of invoices for the tests"),
-    Tool("javac", ("default-jdk-headless",), "runs them"),
+    Tool("mvn", ("maven",), "3.10 or later fetches servers and the validator of invoices for the tests"),
+    Tool("javac", ("openjdk-25-jdk-headless",), "25 or later runs them"),
 )
 
 

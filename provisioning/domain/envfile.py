@@ -114,7 +114,7 @@ def _connection_variables(access: Access) -> dict[str, str]:
 
 
 def _rest_variables(access: Access) -> dict[str, str]:
-    """Return the names that `camunda-orchestration-sdk` and `@camunda8/orchestration-cluster-api` read."""
+    """Return the names of `camunda-orchestration-sdk`, `@camunda8/orchestration-cluster-api` and the Java client."""
     return {
         "CAMUNDA_REST_ADDRESS": access.endpoint.rest,
         # Without this one, c8ctl ignores the others.
@@ -122,6 +122,9 @@ def _rest_variables(access: Access) -> dict[str, str]:
         "CAMUNDA_CLIENT_ID": access.client_id or CLIENT_ID_PLACEHOLDER,
         "CAMUNDA_CLIENT_SECRET": access.client_secret or SECRET_PLACEHOLDER,
         "CAMUNDA_TOKEN_AUDIENCE": str(access.cluster_id),
+        # Since 8.10, the Java client ignores the names that begin with ZEEBE.
+        "CAMUNDA_GRPC_ADDRESS": f"grpcs://{access.endpoint.grpc}",
+        "CAMUNDA_AUTHORIZATION_SERVER_URL": access.token_url,
     }
 
 
@@ -131,6 +134,7 @@ def _trust_variables(access: Access, paths: TrustPaths) -> dict[str, str]:
     by_name = {
         # The clients for Go, Java and Spring check only the engine against these.
         "ZEEBE_CA_CERTIFICATE_PATH": paths.authority,
+        "CAMUNDA_CA_CERTIFICATE_PATH": paths.authority,
         **_as_variables(_spring_trust(paths)),
         "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": paths.bundle,
         "REQUESTS_CA_BUNDLE": paths.bundle,

@@ -116,5 +116,5 @@ def test_failed_setup_prints_a_message_without_a_traceback(tmp_path: Path) -> No
     result = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert result.returncode == 1
     # HAProxy is found outside the PATH, so the machine decides whether it is missing.
-    assert re.match("Setup stopped. Please install strace (haproxy )?maven default-jdk-headless", result.stderr)
+    assert re.match("Setup stopped. Please install strace (haproxy )?maven openjdk-25-jdk-headless", result.stderr)
     assert "Traceback" not in result.stderr

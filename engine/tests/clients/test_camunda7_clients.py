@@ -19,7 +19,7 @@ from tests.waiting import wait_until
 pytestmark = pytest.mark.servers
 
 FILES = Path(__file__).parent / "camunda7_files"
-SHA256 = "5bf131fb0ff4b11171fd5b8b93119316f7fe771cebdde7c9d4ea298a3040523d"
+SHA256 = "0e8d3897dc19941033cf4e3ffd926d842a9684db132d4e41d302198b41348f28"
 
 
 @pytest.fixture(scope="module")

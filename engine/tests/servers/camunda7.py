@@ -8,7 +8,7 @@ import httpx
 from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port, serving
 
-GRAALJS_SHA256 = "aefe4d54c79070608c4d41e6ff50f4eaf3ca0fd9e68ed89a927270e55e9c2628"
+GRAALJS_SHA256 = "c6f6c238208416698dd5fcebb9fdd6e117f16de55e6b68c4e46e1370b4a3b9a1"
 FILES = Path(__file__).parent / "camunda7_files"
 SHA256 = "67f77d46dd3eb031c47a9717fe1e371538d268151103b5a6d32ed1284e8ae0cf"
 # In UTC, no comparison would show what the zone of the JVM decides.

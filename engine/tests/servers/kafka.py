@@ -19,7 +19,7 @@ from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port
 
 FILES = Path(__file__).parent / "kafka_files"
-SHA256 = "9a799a4dc18072de8fed888cac43739681426dc3be2909b8187c816a3b2effef"
+SHA256 = "cdb7b6cfff2ba96145f9cc49a89f9b50a9b68a342eb97fd3925c28acd87d172c"
 HOST, RELAY_HOST = "127.0.0.1", "127.0.0.2"
 USERNAME, PASSWORD = "flowplane", "kafka-secret"
 

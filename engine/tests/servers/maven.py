@@ -3,12 +3,14 @@
 import fcntl
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
-COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
 CHEAP = "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"
+OLDEST = {"Java": (25,), "Maven": (3, 10)}
 
 
 def provide_program(name, pom, sha256, *sources, transitive=True, scope="runtime"):
@@ -23,6 +25,7 @@ def provide_program(name, pom, sha256, *sources, transitive=True, scope="runtime
     with (cache / "maven.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
+            check_versions()
             unfinished = program.with_suffix(".unfinished")
             shutil.rmtree(unfinished, ignore_errors=True)
             _download(pom, unfinished / "lib", cache / "maven", transitive, scope)
@@ -39,8 +42,20 @@ def java(program, megabytes):
     return ["java", *CHEAP, f"-Xmx{megabytes}m", "-cp", f"{program}:{program}/lib/*"]
 
 
+def check_versions():
+    """Refuse an older Java or Maven, such as a distribution's, before it fails with a less helpful message."""
+    output = subprocess.check_output(["mvn", "--batch-mode", "--version"], text=True)
+    for name, oldest in OLDEST.items():
+        found = re.search(rf"{name}(?: version:)? (\d+(?:\.\d+)*)", output)[1]
+        needed = ".".join(map(str, oldest))
+        is_recent = tuple(map(int, found.split("."))) >= oldest
+        assert is_recent, f"The tests need {name} {needed} or later, but found {found}. Put a later one on the PATH."
+
+
 def _download(pom, folder, repository, transitive, scope):
     command = ["mvn", "--quiet", "--batch-mode", "--strict-checksums", "--file", pom, COPY, f"-DincludeScope={scope}"]
+    # Some libraries name their makers' repositories, which Maven would also ask.
+    command.append("--ignore-transitive-repositories")
     options = f"-Dmaven.repo.local={repository}", f"-DoutputDirectory={folder}", f"-DexcludeTransitive={not transitive}"
     subprocess.run([*command, *options], check=True, env={"MAVEN_OPTS": " ".join(CHEAP), **os.environ})
 

@@ -8,7 +8,7 @@ from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port, serving
 
 POM = Path(__file__).parent / "zipkin_files" / "pom.xml"
-SHA256 = "7ac633a6832647e71e50012a5e3e91fbc7054414955261724526030faf271d8d"
+SHA256 = "d8326e0ed4f43855dba81228f688554706e52578a7c782d9a90b73f8680654a1"
 
 
 @contextmanager

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.servers
 
 FILES = Path(__file__).parent / "process_test"
 # Camunda's five jars among them are clients and models under Apache-2.0. Check that again before you change this.
-SHA256 = "8523472c9a35d53812c664abfcc2a4a337e3f8ff5824854c655e7e8f35e55151"
+SHA256 = "94b45916de99b487d08e7d6d5e370a288d4cf950608fce43d4c39deb9973c17f"
 
 
 def test_junit_tests_pass(flowplane, tmp_path):

@@ -61,6 +61,7 @@ def test_all_variables_of_the_official_clients_are_set() -> None:
         "CAMUNDA_CLIENT_AUTH_AUDIENCE": str(UUID(int=7)),
         "CAMUNDA_CLIENT_ZEEBE_AUDIENCE": str(UUID(int=7)),
         "ZEEBE_CA_CERTIFICATE_PATH": "ca.pem",
+        "CAMUNDA_CA_CERTIFICATE_PATH": "ca.pem",
         "CAMUNDA_CLIENT_CACERTIFICATEPATH": "ca.pem",
         "CAMUNDA_CLIENT_ZEEBE_CACERTIFICATEPATH": "ca.pem",
         "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": "ca-bundle.pem",
@@ -96,6 +97,8 @@ def test_a_cluster_with_rest_leaves_clients_their_default_protocol():
         "CAMUNDA_CLIENT_ID": "fpc_1",
         "CAMUNDA_CLIENT_SECRET": "fps_1",
         "CAMUNDA_TOKEN_AUDIENCE": str(UUID(int=7)),
+        "CAMUNDA_GRPC_ADDRESS": "grpcs://engine.example:26500",
+        "CAMUNDA_AUTHORIZATION_SERVER_URL": "https://api.example/oauth/token",
     }
     assert {name for name, value in after.items() if value == "fps_1"} == set(SECRET_VARIABLES)
 
@@ -130,6 +133,7 @@ def test_a_file_without_a_bundle_only_adds_to_what_a_program_trusts(name):
     lines = settings_in(render(name, local_paths=TrustPaths("ca.pem")))
     assert {re.search(r"[A-Z][A-Z_]+", line)[0] for line in lines if "ca.pem" in line} == {
         "ZEEBE_CA_CERTIFICATE_PATH",
+        "CAMUNDA_CA_CERTIFICATE_PATH",
         "CAMUNDA_CLIENT_CACERTIFICATEPATH",
         "CAMUNDA_CLIENT_ZEEBE_CACERTIFICATEPATH",
         "NODE_EXTRA_CA_CERTS",

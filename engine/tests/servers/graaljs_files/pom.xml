@@ -1,5 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Only names the JavaScript engine that Camunda 7.24.0 ships with, which is under UPL-1.0 and MIT. -->
+<!-- Only names Camunda 7's JavaScript engine, which is under UPL-1.0 and MIT. -->
+<!-- Camunda 7.24.0 ships with the version 21.3, which does not start on Java 25. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.flowplane</groupId>
@@ -8,13 +9,13 @@
   <dependencies>
     <dependency>
       <groupId>org.graalvm.js</groupId>
-      <artifactId>js</artifactId>
-      <version>21.3.12</version>
+      <artifactId>js-language</artifactId>
+      <version>25.6.5.1</version>
     </dependency>
     <dependency>
       <groupId>org.graalvm.js</groupId>
       <artifactId>js-scriptengine</artifactId>
-      <version>21.3.12</version>
+      <version>25.6.5.1</version>
     </dependency>
   </dependencies>
 </project>

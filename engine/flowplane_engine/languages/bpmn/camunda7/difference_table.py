@@ -315,7 +315,7 @@ class Expressions(Difference):
     )
     DOUBLE_AS_TEXT = Unwarned(
         "The text of a Double or a Float has the fewest digits that identify it.",
-        "Java 17 writes `2.0E23` as `1.9999999999999998E23`.",
+        "So has that of Camunda 7 on Java 21 or later, but Java 17 writes `2.0E23` as `1.9999999999999998E23`.",
         reason=_DEPENDS_ON_VALUES,
     )
     OWN_CLASSES = Unwarned(

@@ -14,7 +14,7 @@
     <dependency>
       <groupId>jakarta.xml.bind</groupId>
       <artifactId>jakarta.xml.bind-api</artifactId>
-      <version>4.0.2</version>
+      <version>4.0.6</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

@@ -18,10 +18,10 @@ public class Server {
             .put("cluster.routing.allocation.disk.threshold_enabled", false)
             .build();
         var node = new OpenSearchRunnerNode(new Environment(settings, Path.of(arguments[0])), List.of(
-            org.opensearch.analysis.common.CommonAnalysisPlugin.class,
-            org.opensearch.index.reindex.ReindexPlugin.class,
-            org.opensearch.painless.PainlessPlugin.class,
-            org.opensearch.transport.Netty4Plugin.class));
+            org.opensearch.analysis.common.CommonAnalysisModulePlugin.class,
+            org.opensearch.index.reindex.ReindexModulePlugin.class,
+            org.opensearch.painless.PainlessModulePlugin.class,
+            org.opensearch.transport.Netty4ModulePlugin.class));
         node.start();
         var address = node.injector().getInstance(HttpServerTransport.class).boundAddress().publishAddress();
         System.out.println("port " + address.getPort());

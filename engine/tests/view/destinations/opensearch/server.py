@@ -8,7 +8,7 @@ import httpx
 from tests.servers.maven import java, provide_program
 
 HERE = Path(__file__).parent
-SHA256 = "f6021dfe05900ebd0503c224e36eb7ceb684d559ad7781070407c1b2bf1fa768"
+SHA256 = "300ea295476ea6fa36883083617a73ff4a0cddd64ffa1846b7ce5b966b458c30"
 
 
 @contextmanager
