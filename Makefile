@@ -59,7 +59,7 @@ shell: setup #: Open a Django shell in the demo's environment
 engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its data directory; ARGS=--help)
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
 
-kafka: setup-servers #: Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
+kafka: setup-servers #: Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java 25 and Maven 3.10)
 	@cd engine && exec "$(CURDIR)/$(BIN)/python" -m tests.servers.kafka --port $(or $(PORT),9092)
 
 # Checks ---------------------------------------------------------------------------------------------------------------
@@ -112,7 +112,7 @@ test-promises: ## Run the few long tests that guard the promises, as .ci/run doe
 test-compiled: #: Compile the engine, and run its quick tests, three nodes and the demo on it (a C compiler)
 test-product: #: Run the longer journeys through the whole product, its wheel and its commands
 test-faults: #: Run the tests with kills, damage and outages (Linux 6.5, user namespaces)
-test-servers: #: Run the tests with outside servers and tools (Java, Maven)
+test-servers: #: Run the tests with outside servers and tools (Java 25, Maven 3.10)
 test-browser: #: Run the tests of the console in Chromium
 test-slow test-promises test-product test-faults test-servers test-browser test-compiled: setup-development
 	@$(refuse_args)$(RUN_SUITES) $(@:test-%=%)

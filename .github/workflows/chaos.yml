@@ -13,14 +13,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      image: debian:bookworm
+      image: python:3.14-trixie
       options: --init --privileged --shm-size 1g
     steps:
-      - run: apt-get update && apt-get install --yes ca-certificates curl git make python3-venv
+      - run: apt-get update && apt-get install --yes jq maven
       # The upgrade tests build earlier engines from the history.
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/toolchains
+        with: {java: true}
       - run: make chaos SEED=${{ github.run_number }}
 
   benchmarks:
@@ -29,6 +31,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}
+      # The first demo of release 0.2.0 runs on the runner's own Python 3.12.
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
+      - uses: ./.github/actions/toolchains
+        with: {java: true}
       # The testbed's images are made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
-      - run: sudo make chaos NAME=benchmarks
+      - run: sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" make chaos NAME=benchmarks

@@ -15,6 +15,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
+      - uses: ./.github/actions/toolchains
       # Naming the shell turns on pipefail, so that an advisory fails the job.
       - run: make outdated | tee --append "$GITHUB_STEP_SUMMARY"
         shell: bash

@@ -14,9 +14,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false, fetch-depth: 0}
-      # The engine's platform wheel is compiled here, for the runner's own Python.
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends gcc libc6-dev python3-dev
-      - run: sudo make release TAG="$GITHUB_REF_NAME"
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
+      - uses: ./.github/actions/toolchains
+      # The engine's platform wheel is compiled here, for the Python of .python-version.
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends gcc libc6-dev
+      - run: sudo env "PATH=$PATH" make release TAG="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v6
         with: {name: release, path: dist/release, if-no-files-found: error}
 

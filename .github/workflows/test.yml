@@ -19,13 +19,16 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
+      - uses: ./.github/actions/toolchains
       - run: make check
 
   quick:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
+        python: ["3.14", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 25
     steps:
@@ -34,6 +37,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
+      - uses: ./.github/actions/toolchains
       - run: make demo ONCE=1
       - run: make test
       - run: make test-slow
@@ -47,14 +51,16 @@ jobs:
     timeout-minutes: 45
     # Setup installs Debian's packages, and the fault tests make namespaces.
     container:
-      image: debian:bookworm
+      image: python:3.14-trixie
       options: --init --privileged --shm-size 1g
     steps:
-      - run: apt-get update && apt-get install --yes ca-certificates curl git jq make python3-venv
+      - run: apt-get update && apt-get install --yes jq maven
       - uses: actions/checkout@v5
         # Some of these tests compare with earlier releases.
         with: {persist-credentials: false, fetch-depth: 0}
       - run: git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/toolchains
+        with: {java: true}
       - run: make test-${{ matrix.suite }}
 
   kubernetes:
@@ -63,9 +69,13 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false, fetch-depth: 0}
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
+      - uses: ./.github/actions/toolchains
+        with: {java: true}
       # The testbed's images are made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
-      - run: sudo make test-all NAME=kubernetes
+      - run: sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" make test-all NAME=kubernetes
 
   # The commands of docs/start/kubernetes.md. GitHub's image has Docker, kind, Helm and kubectl.
   trial:

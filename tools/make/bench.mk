@@ -17,7 +17,7 @@ bench-tests: setup #: Compare the CPU time of `make test` with that of release 0
 bench-product: setup-development #: Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
 	$(BIN)/python -m tools.bench.figures
 
-bench-first-demo: setup #: Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 12 minutes)
+bench-first-demo: setup #: Time the first demo with empty caches, beside that of 0.2.0 (git history, and for 0.2.0 also Python 3.11 or 3.12; 12 minutes)
 	@$(BIN)/python -m tools.bench.first_demo
 
 bench-first-work: setup-browser #: Time the way from sign-up to a completed instance in a browser (2 minutes)

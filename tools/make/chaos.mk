@@ -68,7 +68,7 @@ chaos-releases: setup-development #: Upgrade Flowplane and its clusters from ear
 chaos-waves: setup-development #: Kill the clock process during fleet upgrades of simulated and real engines
 	$(PYTEST) -m chaos tests/e2e/test_fleet_upgrade.py tests/provisioning/waves/test_crashes.py $(ARGS)
 
-chaos-samples: setup-servers #: Install each client, and run its sample and its worker guide (needs Java, Maven and Node.js)
+chaos-samples: setup-servers #: Install each client, and run its sample and its worker guide (needs Java 25, Maven 3.10 and Node.js 26)
 	$(PYTEST) -m chaos tests/e2e/test_samples.py tests/e2e/test_worker_guides.py tests/e2e/test_worker_outages.py $(ARGS)
 
 chaos-product: setup-development #: Kill the product's processes at random, under load (SEED=1)

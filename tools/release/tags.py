@@ -35,7 +35,7 @@ def find_images() -> set[Reference]:
 
 def find_actions() -> set[Reference]:
     """Return the repository and tag of each action that a workflow uses."""
-    workflows = "\n".join(path.read_text() for path in CHECKOUT.glob(".github/workflows/*.yml"))
+    workflows = "\n".join(path.read_text() for path in CHECKOUT.glob(".github/**/*.yml"))
     return set(re.findall(r"uses: ([\w.-]+/[\w.-]+)\S*@(\S+)", workflows))
 
 
