@@ -1,5 +1,7 @@
 """The compiled modules avoid what mypyc gets wrong. These tests need no compiler."""
 
+import ast
+
 import pytest
 from flowplane_engine.compiling.building import PACKAGE, list_modules
 from tests.compiled.rules import find_violations
@@ -41,6 +43,28 @@ def test_each_rule_finds_its_construct(name):
     ((_, found),) = find_violations(source)
 
     assert message in found
+
+
+def test_no_interpreted_class_extends_a_compiled_one():
+    """Only exceptions and protocols allow that. The compilation would find it too, but only after minutes."""
+    compiled = set(list_modules())
+    closed = {
+        (f"flowplane_engine.{path.removesuffix('.py').replace('/', '.')}", node.name)
+        for path in compiled
+        for node in ast.parse((PACKAGE / path).read_text()).body
+        if isinstance(node, ast.ClassDef) and not {"Exception", "Protocol"} & set(map(ast.unparse, node.bases))
+    }
+    found = []
+    for file in PACKAGE.rglob("*.py"):
+        if str(file.relative_to(PACKAGE)) in compiled:
+            continue
+        body = ast.parse(file.read_text()).body
+        imports = [node for node in body if isinstance(node, ast.ImportFrom)]
+        names = {it.asname or it.name for node in imports for it in node.names if (node.module, it.name) in closed}
+        classes = [node for node in body if isinstance(node, ast.ClassDef)]
+        found += [f"{file.name}: {node.name}" for node in classes if names & set(map(ast.unparse, node.bases))]
+
+    assert found == []
 
 
 def test_the_view_is_not_compiled():

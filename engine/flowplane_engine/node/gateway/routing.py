@@ -210,6 +210,21 @@ class OfStart(OfBusinessId):
         return await arrival.pass_on(next_home)
 
 
+class OfCamunda7Start(OfBusinessId):
+    """A business key is a business id. A start that is part of a message with receivers has the key of the first."""
+
+    def read_id(self, request: Any) -> str:
+        """See `OfBusinessId`."""
+        business_key: str = request.command.business_key
+        return business_key
+
+    def choose_freely(self, router: Router, request: Any) -> int:
+        """See `OfBusinessId`."""
+        if request.key:
+            return ByKey().choose(router, request)
+        return router.placement.choose()
+
+
 class OfMessage(Home):
     """The home of a message's correlation key, or any partition if the message can only start instances."""
 

@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.node.gateway.declaration import Command, Timing, always, waiting_command
 from flowplane_engine.node.gateway.own_protocol import Found, OwnMessage
-from flowplane_engine.node.gateway.routing import ByKey, OfBusinessId, Router
+from flowplane_engine.node.gateway.routing import ByKey, OfCamunda7Start
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable
@@ -41,19 +41,6 @@ class Camunda7Call(OwnMessage):
         call = msgspec.msgpack.decode(content, type=cls)
         call.command = _load_dispatch().decode_command(call.command)
         return call
-
-
-class _OfStart(OfBusinessId):
-    """A business key is a business id. A start that is part of a message with receivers has the key of the first."""
-
-    def read_id(self, request: Camunda7Call) -> str:
-        business_key: str = request.command.business_key
-        return business_key
-
-    def choose_freely(self, router: Router, request: Camunda7Call) -> int:
-        if request.key:
-            return ByKey().choose(router, request)
-        return router.placement.choose()
 
 
 @cache
@@ -88,6 +75,6 @@ _declare = partial(
     timing=Timing.DURATION,
 )
 run_camunda7: Command[Camunda7Call, Found] = _declare("RunCamunda7", home=ByKey(), admits_limited=_admits_limited)(_run)
-start_camunda7: Command[Camunda7Call, Found] = _declare("StartCamunda7", home=_OfStart(), starts=always)(_run)
+start_camunda7: Command[Camunda7Call, Found] = _declare("StartCamunda7", home=OfCamunda7Start(), starts=always)(_run)
 # Only the client's node waits for the view, so the partition's leader gets this under the first name.
 evaluate_camunda7 = replace(run_camunda7, yields_to_view=True)
