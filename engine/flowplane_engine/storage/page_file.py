@@ -94,7 +94,7 @@ class PageFile:
 
     def put(self, key: int, kind: int, content: bytes, entries: Sequence[Entry]) -> None:
         """See `PageStore`."""
-        self._write("INSERT INTO pages VALUES (?, ?, ?, ?)", [(key, kind, crc32(content, key), content)])
+        self._write("INSERT INTO pages VALUES (?, ?, ?, ?)", [(key, kind, _compute_checksum(key, content), content)])
         self._write("INSERT INTO entries VALUES (?, ?, ?, ?)", [(*it, it[2] - key) for it in entries])
         self.entry_sum = (self.entry_sum + sum(map(sum, entries)) + key * len(entries)) % _PRIME
 
@@ -150,7 +150,7 @@ class PageFile:
 
     def commit(self, checkpoint: bytes) -> None:
         """End the transaction, with a description of the state that these pages belong to."""
-        row = CHECKPOINT_KEY, crc32(checkpoint, CHECKPOINT_KEY), checkpoint
+        row = CHECKPOINT_KEY, _compute_checksum(CHECKPOINT_KEY, checkpoint), checkpoint
         self._write("REPLACE INTO pages VALUES (?, 0, ?, ?)", [row])
         self._read("COMMIT")
 
@@ -256,7 +256,7 @@ class PageFile:
             raise self.give_up("a row is missing")
 
     def _check_content(self, key: int, checksum: int, content: object) -> bytes:
-        if not isinstance(content, bytes) or crc32(content, key) != checksum:
+        if not isinstance(content, bytes) or _compute_checksum(key, content) != checksum:
             raise self.give_up("the checksum of a page differs")
         return content
 
@@ -269,3 +269,8 @@ class PageFile:
     def _wait_for_sync(self) -> None:
         if self._syncing is not None:
             self._syncing.join()
+
+
+def _compute_checksum(key: int, content: bytes) -> int:
+    """Return a checksum that also fails for another key's content. Its start value has only 32 bits."""
+    return crc32(content, key & 0xFFFFFFFF)
