@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 _GUIDES = {
+    "docs/admin/fleet-upgrades.md": "docs/admin/catalogue.md#upgrading-the-fleet",
+    "docs/admin/operator-actions.md": "docs/admin/administering.md#actions",
+    "docs/admin/status.md": "docs/admin/operating.md#the-status-page",
     "docs/billing/payments.md": "docs/billing/invoices.md#paying-invoices",
     "docs/run/comparison.md": "docs/run/monitors.md#comparing-a-monitor-with-a-model",
     "docs/run/editor.md": "docs/run/models.md#editing",

@@ -1,4 +1,4 @@
-"""Deletes history after the periods that an operator has chosen. docs/admin/retention.md lists every table."""
+"""Deletes history after the periods that an operator has chosen. docs/reference/retention.md lists every table."""
 
 from __future__ import annotations
 

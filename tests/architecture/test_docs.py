@@ -116,7 +116,15 @@ def test_the_changelog_has_only_the_beginning_of_each_release(tmp_path):
 
 @pytest.mark.parametrize(
     "bookmark",
-    ["docs/admin/upgrading.md#from-040", "docs/admin/upgrading.md#operators-1", "CHANGELOG.md#lost-disks"],
+    [
+        "docs/admin/upgrading.md#from-040",
+        "docs/admin/upgrading.md#operators-1",
+        "CHANGELOG.md#lost-disks",
+        # The alert rules of earlier releases name these.
+        "docs/runbook.md#stale-database",
+        "docs/runbook.md#most-nodes-have-lost-their-data",
+        "docs/admin/operating.md#maintenance",
+    ],
 )
 def test_a_bookmark_of_a_moved_section_leads_somewhere(bookmark):
     assert leads_somewhere(ROOT, bookmark)

@@ -95,7 +95,8 @@ def test_a_fault_of_the_log_is_shown_with_its_section_of_the_runbook(site, alice
     assert list(sections(site)) == [title]
     for text in (page(site, "index"), site.get(page_of(cluster)).text):
         assert f"runbook: “{heading}”" in text
-    assert f"\n## {heading}\n" in (CHECKOUT / "docs" / "runbook.md").read_text()
+    assert f"[{heading}](runbook/" in (CHECKOUT / "docs/runbook.md").read_text()
+    assert any(f"\n## {heading}\n" in part.read_text() for part in (CHECKOUT / "docs/runbook").glob("*.md"))
 
 
 def test_operation_verdict_matches_the_console_and_uses_the_organizations_history(site, alice, cluster):

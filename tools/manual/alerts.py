@@ -22,8 +22,8 @@ def describe_alerts() -> Iterator[str]:
     yield "# Operators' alerts"
     yield (
         f"[Flowplane's alert rules](../../{RULES_FILE}) tell operators when the installation needs them. "
-        "[Operating](../admin/operating.md) says how to load the rules into Prometheus. Teams have "
-        "[their own alerts](../run/alerts.md) about processes."
+        "[Monitoring](../admin/operating.md#health-checks-and-alerts) says how to load the rules into Prometheus. "
+        "Teams have [their own alerts](../run/alerts.md) about processes."
     )
     yield (
         "An alert fires once its condition has lasted for the time under *after*, or else at once. The *concern* names "

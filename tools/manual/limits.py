@@ -7,6 +7,7 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
+from tools.manual.concurrent_requests import describe_concurrent_requests
 from tools.manual.markup import table
 
 
@@ -22,6 +23,7 @@ def describe_limits() -> Iterator[str]:
     for heading, limits in tomllib.loads(Path(__file__).with_suffix(".toml").read_text("utf-8")).items():
         yield f"## {heading}"
         yield table(("what is limited", "limit", "beyond the limit"), (_describe(*it) for it in limits.items()))
+    yield from describe_concurrent_requests()
 
 
 def _describe(path: str, limit: dict[str, str]) -> tuple[str, str, str]:

@@ -13,13 +13,13 @@ def describe_jobs() -> Iterator[str]:
     """Yield the page of periodic jobs."""
     yield "# Periodic jobs"
     yield (
-        "Flowplane's clock process runs these jobs. [Operating](../admin/operating.md#periodic-jobs) says how to watch "
-        "them."
+        "Flowplane's clock process runs these jobs. [Monitoring](../admin/operating.md#periodic-jobs) says how to "
+        "watch them."
     )
     yield (
         "A run that makes no progress within its *time limit* counts as hung. Work that stays due for longer than the "
         "*longest wait* raises the alert too. The last column says whether the job runs on "
-        "[a stale database](../runbook.md#stale-database)."
+        "[a stale database](../runbook/control-plane.md#stale-database)."
     )
     header = ("job", "what it does", "every", "time limit", "longest wait", "on a stale database")
     yield table(header, sorted(map(_describe, PERIODIC_JOBS)))

@@ -67,13 +67,13 @@ def _describe_operator_roles() -> Iterator[str]:
     yield "## The roles of operators"
     yield (
         "Every operator is a viewer, and can read the whole operator site. "
-        "[A superuser assigns](../admin/operator-actions.md#roles) the other roles."
+        "[A superuser assigns](../admin/administering.md#roles) the other roles."
     )
     yield table(
         ("on the operator site", "who may change it"),
         ((area.subject, _name_any(area.writers)) for area in SITE_AREAS.values()),
     )
-    yield "[An action](../admin/operator-actions.md#actions) needs the same role on the site and in the operator API."
+    yield "[An action](../admin/administering.md#actions) needs the same role on the site and in the operator API."
     by_target = sorted(ACTIONS, key=attrgetter("target"))
     yield table(
         ("target", "action", "who may run it"),

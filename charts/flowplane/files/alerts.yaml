@@ -10,28 +10,28 @@ groups:
         annotations:
           concern: stale
           summary: The database is stale. A region has seen a newer copy.
-          runbook: docs/runbook.md#stale-database
+          runbook: docs/runbook/control-plane.md#stale-database
       - alert: FlowplaneClustersHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="set_back"}) > 0
         labels: {severity: critical}
         annotations:
           concern: held
           summary: Reconciliation of {{ $value }} clusters is paused.
-          runbook: docs/runbook.md#paused-clusters
+          runbook: docs/runbook/clusters.md#paused-clusters
       - alert: FlowplaneDeletionsHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="unexplained"}) > 0
         labels: {severity: critical}
         annotations:
           concern: held
           summary: Unrequested deletions of {{ $value }} clusters are paused.
-          runbook: docs/runbook.md#deletion-limit
+          runbook: docs/runbook/clusters.md#deletion-limit
       - alert: FlowplaneLeftoversWaiting
         expr: max without (instance, pod) (flowplane_leftovers_waiting) > 0
         labels: {severity: warning}
         annotations:
           concern: orphans
           summary: Orphaned resources are waiting for an operator.
-          runbook: docs/runbook.md#orphans
+          runbook: docs/runbook/clusters.md#orphans
       - alert: FlowplaneClustersMissing
         expr: max without (instance, pod) (flowplane_clusters_missing) > 0
         for: 2m
@@ -39,7 +39,7 @@ groups:
         annotations:
           concern: missing
           summary: Clusters are missing from their regions.
-          runbook: docs/runbook.md#orphans
+          runbook: docs/runbook/clusters.md#orphans
       - alert: FlowplaneLeftoversNotRemoved
         expr: max without (instance, pod) (flowplane_leftovers_removing) > 0
         for: 3h
@@ -47,7 +47,7 @@ groups:
         annotations:
           concern: removing
           summary: The deletion of orphaned resources is stuck.
-          runbook: docs/runbook.md#orphans
+          runbook: docs/runbook/clusters.md#orphans
       - alert: FlowplaneBackupsOverdue
         expr: max without (instance, pod) (flowplane_backups_overdue) > 0
         for: 1h
@@ -55,7 +55,7 @@ groups:
         annotations:
           concern: backup
           summary: Scheduled backups of {{ $value }} clusters are overdue.
-          runbook: docs/runbook.md#a-backup-failed-or-is-overdue
+          runbook: docs/runbook/data.md#a-backup-failed-or-is-overdue
       - alert: FlowplaneBackupFailed
         expr: >-
           max without (instance, pod) (flowplane_backups{state="failed"})
@@ -65,14 +65,14 @@ groups:
         annotations:
           concern: backup_failed
           summary: A backup has failed within the last hour.
-          runbook: docs/runbook.md#a-backup-failed-or-is-overdue
+          runbook: docs/runbook/data.md#a-backup-failed-or-is-overdue
       - alert: FlowplaneBackupDamaged
         expr: max without (instance, pod) (flowplane_concerns{concern="backup_damaged"}) > 0
         labels: {severity: warning}
         annotations:
           concern: backup_damaged
           summary: Backups in {{ $labels.region }} are damaged.
-          runbook: docs/runbook.md#a-backup-is-damaged
+          runbook: docs/runbook/data.md#a-backup-is-damaged
       - alert: FlowplaneClusterKeyMissing
         expr: max without (instance, pod) (flowplane_concerns{concern="cluster_key"}) > 0
         labels: {severity: critical}
@@ -94,7 +94,7 @@ groups:
         annotations:
           concern: edge_down
           summary: The edge of {{ $labels.region }} takes no new connections.
-          runbook: docs/runbook.md#the-edge-is-down-or-crowded
+          runbook: docs/runbook/clusters.md#the-edge-is-down-or-crowded
       - alert: FlowplaneEdgeCrowded
         expr: max without (instance, pod) (flowplane_concerns{concern="edge_crowded"}) > 0
         for: 2m
@@ -102,7 +102,7 @@ groups:
         annotations:
           concern: edge_crowded
           summary: The edge of {{ $labels.region }} is more than half full, or refuses connections beyond a cluster's share.
-          runbook: docs/runbook.md#the-edge-is-down-or-crowded
+          runbook: docs/runbook/clusters.md#the-edge-is-down-or-crowded
       - alert: FlowplaneWakerFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="waker"}) > 0
         for: 2m
@@ -118,14 +118,14 @@ groups:
         annotations:
           concern: history
           summary: Clusters in {{ $labels.region }} have paused their history, or have lost a part of it.
-          runbook: docs/runbook.md#history-is-paused-or-lost
+          runbook: docs/runbook/data.md#history-is-paused-or-lost
       - alert: FlowplaneRestoreTestFailed
         expr: max without (instance, pod) (flowplane_concerns{concern="restore_test"}) > 0
         labels: {severity: warning}
         annotations:
           concern: restore_test
           summary: Backups in {{ $labels.region }} have failed their restore test.
-          runbook: docs/runbook.md#a-restore-test-failed
+          runbook: docs/runbook/data.md#a-restore-test-failed
       - alert: FlowplaneOwnBackupOverdue
         expr: max without (instance, pod) (flowplane_installation_backup_seconds) > 2 * 86400
         labels: {severity: warning}
@@ -139,14 +139,14 @@ groups:
         annotations:
           concern: stalled
           summary: Clusters are stalled and need an operator.
-          runbook: docs/runbook.md#quarantined-clusters
+          runbook: docs/runbook/clusters.md#quarantined-clusters
       - alert: FlowplaneRegionSilent
         expr: max without (instance, pod) (flowplane_region_silent_seconds) > 60
         labels: {severity: critical}
         annotations:
           concern: unreachable
           summary: The region {{ $labels.region }} is unreachable.
-          runbook: docs/runbook.md#a-region-is-unreachable
+          runbook: docs/runbook/clusters.md#a-region-is-unreachable
       - alert: FlowplaneNoticeUnpublished
         expr: max without (instance, pod) (flowplane_concerns{concern="notice"}) > 0
         for: 10m
@@ -154,7 +154,7 @@ groups:
         annotations:
           concern: notice
           summary: Teams have not been told of an unreachable region. Publish or delete the drafted service notice.
-          runbook: docs/runbook.md#a-region-is-unreachable
+          runbook: docs/runbook/clusters.md#a-region-is-unreachable
       - alert: FlowplaneRegionNotWatched
         expr: max without (instance, pod) (flowplane_region_watched) == 0
         for: 2m
@@ -162,7 +162,7 @@ groups:
         annotations:
           concern: unwatched
           summary: No watch process is watching the region {{ $labels.region }}.
-          runbook: docs/runbook.md#redis-is-unavailable
+          runbook: docs/runbook/control-plane.md#redis-is-unavailable
       - alert: FlowplaneDeletionStuck
         expr: max without (instance, pod) (flowplane_operation_step_seconds{step="remove"}) > 900
         labels: {severity: warning}
@@ -183,7 +183,7 @@ groups:
         annotations:
           concern: authority
           summary: The certificate authority expires within 90 days, or cannot be read. No engine is trusted without it.
-          runbook: docs/runbook.md#certificates
+          runbook: docs/runbook/clusters.md#certificates
       - alert: FlowplaneRegionNearlyFull
         expr: >-
           max without (instance, pod, state) (flowplane_region_clusters)
@@ -192,14 +192,14 @@ groups:
         annotations:
           concern: full
           summary: The region {{ $labels.region }} is {{ $value | humanizePercentage }} full.
-          runbook: docs/admin/operating.md#regions
+          runbook: docs/admin/regions.md#opening-and-closing-a-region
       - alert: FlowplaneReconciliationOverdue
         expr: max without (instance, pod) (flowplane_turns_overdue_seconds) > 120
         labels: {severity: critical}
         annotations:
           concern: overdue
           summary: Clusters are waiting for a worker. Check worker, clock, PostgreSQL and Redis.
-          runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable
+          runbook: docs/runbook/control-plane.md#postgresql-is-read-only-full-or-unavailable
       - alert: FlowplanePeriodicJobsFailing
         expr: >-
           count without (name) (max without (instance, pod, problem) (flowplane_periodic_job_problem) > 0) > 0
@@ -208,7 +208,7 @@ groups:
         annotations:
           concern: periodic_jobs
           summary: Some of the clock process's jobs ({{ $value }}) are overdue, hung or failing, or leave due work undone.
-          runbook: docs/runbook.md#a-periodic-job-has-a-problem
+          runbook: docs/runbook/control-plane.md#a-periodic-job-has-a-problem
       - alert: FlowplaneClustersDown
         expr: max without (instance, pod) (flowplane_concerns{concern="unhealthy"}) > 0
         for: 2m
@@ -224,7 +224,7 @@ groups:
         annotations:
           concern: data_loss
           summary: Most nodes of {{ $value }} clusters in {{ $labels.region }} have lost their data. A person must decide.
-          runbook: docs/runbook.md#most-nodes-have-lost-their-data
+          runbook: docs/runbook/data.md#most-nodes-have-lost-their-data
       - alert: FlowplaneManagementPortUnreachable
         expr: max without (instance, pod) (flowplane_concerns{concern="management"}) > 0
         for: 5m
@@ -232,7 +232,7 @@ groups:
         annotations:
           concern: management
           summary: Revocations and backups cannot reach {{ $value }} clusters in {{ $labels.region }}, which still serve.
-          runbook: docs/runbook.md#flowplane-cannot-reach-a-node
+          runbook: docs/runbook/clusters.md#flowplane-cannot-reach-a-node
       - alert: FlowplaneRevocationsUndelivered
         expr: max without (instance, pod) (flowplane_concerns{concern="revocation"}) > 0
         for: 2m
@@ -240,7 +240,7 @@ groups:
         annotations:
           concern: revocation
           summary: Revoked tokens may still work at {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#flowplane-cannot-reach-a-node
+          runbook: docs/runbook/clusters.md#flowplane-cannot-reach-a-node
       - alert: FlowplaneClustersDegraded
         expr: max without (instance, pod) (flowplane_concerns{concern="degraded"}) > 0
         for: 10m
@@ -248,7 +248,7 @@ groups:
         annotations:
           concern: degraded
           summary: A node is unhealthy in {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#a-node-stays-down
+          runbook: docs/runbook/clusters.md#a-node-stays-down
       - alert: FlowplaneOperationsOverdue
         expr: max without (instance, pod) (flowplane_concerns{concern="deadline"}) > 0
         for: 5m
@@ -256,7 +256,7 @@ groups:
         annotations:
           concern: deadline
           summary: The deadline has passed for {{ $value }} operations in {{ $labels.region }}.
-          runbook: docs/runbook.md#an-operation-has-missed-its-deadline
+          runbook: docs/runbook/clusters.md#an-operation-has-missed-its-deadline
       - alert: FlowplaneClientsRefused
         expr: max without (instance, pod) (flowplane_concerns{concern="refusing"}) > 0
         for: 15m
@@ -264,7 +264,7 @@ groups:
         annotations:
           concern: refusing
           summary: A limit refuses the clients of {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#a-cluster-refuses-clients
+          runbook: docs/runbook/clusters.md#a-cluster-refuses-clients
       - alert: FlowplaneDisksTooSmall
         expr: max without (instance, pod) (flowplane_concerns{concern="small_disk"}) > 0
         for: 30m
@@ -272,7 +272,7 @@ groups:
         annotations:
           concern: small_disk
           summary: A disk is smaller than its size says in {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#a-disk-has-not-grown
+          runbook: docs/runbook/clusters.md#a-disk-has-not-grown
       - alert: FlowplaneRepairsFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="failing"}) > 0
         for: 30m
@@ -280,14 +280,14 @@ groups:
         annotations:
           concern: failing
           summary: Workers keep failing to repair {{ $value }} clusters in {{ $labels.region }}, which still serve.
-          runbook: docs/runbook.md#backup-store-and-region-errors
+          runbook: docs/runbook/data.md#backup-store-and-region-errors
       - alert: FlowplaneClustersRestarting
         expr: max without (instance, pod) (flowplane_concerns{concern="restarting"}) > 0
         labels: {severity: warning}
         annotations:
           concern: restarting
           summary: Nodes have exited three times within an hour in {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#a-node-has-exited
+          runbook: docs/runbook/clusters.md#a-node-has-exited
       - alert: FlowplaneArchiveBehind
         expr: max without (instance, pod) (flowplane_concerns{concern="archive"}) > 0
         for: 5m
@@ -295,7 +295,7 @@ groups:
         annotations:
           concern: archive
           summary: The log of {{ $value }} clusters in {{ $labels.region }} is not being archived.
-          runbook: docs/runbook.md#backup-store-and-region-errors
+          runbook: docs/runbook/data.md#backup-store-and-region-errors
       - alert: FlowplaneCertificatesExpiring
         expr: max without (instance, pod) (flowplane_concerns{concern="certificate"}) > 0
         for: 30m
@@ -303,7 +303,7 @@ groups:
         annotations:
           concern: certificate
           summary: The certificates of {{ $value }} clusters in {{ $labels.region }} are due, but are not being reissued.
-          runbook: docs/runbook.md#certificates
+          runbook: docs/runbook/clusters.md#certificates
       - alert: FlowplaneSecondSiteBehind
         expr: max without (instance, pod) (flowplane_concerns{concern="second_site"}) > 0
         for: 5m
@@ -311,7 +311,7 @@ groups:
         annotations:
           concern: second_site
           summary: The second site of {{ $labels.region }} lacks the latest data of {{ $value }} clusters.
-          runbook: docs/runbook.md#backup-store-and-region-errors
+          runbook: docs/runbook/data.md#backup-store-and-region-errors
       - alert: FlowplaneStoreUpkeepFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="store"}) > 0
         for: 15m
@@ -319,7 +319,7 @@ groups:
         annotations:
           concern: store
           summary: Keys or copies of backups fail for {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#backup-store-and-region-errors
+          runbook: docs/runbook/data.md#backup-store-and-region-errors
       - alert: FlowplaneStoreCleanupFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="cleanup"}) > 0
         for: 3h
@@ -327,7 +327,7 @@ groups:
         annotations:
           concern: cleanup
           summary: Expired backup data of {{ $value }} clusters in {{ $labels.region }} is not being deleted.
-          runbook: docs/runbook.md#backup-store-and-region-errors
+          runbook: docs/runbook/data.md#backup-store-and-region-errors
       - alert: FlowplaneOperationsWaiting
         expr: max without (instance, pod) (flowplane_concerns{concern="operations"}) > 0
         for: 1h
@@ -381,7 +381,7 @@ groups:
         annotations:
           concern: move_failed
           summary: A move or recovery of a cluster in {{ $labels.region }} has failed within the last day.
-          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+          runbook: docs/runbook/clusters.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneMoveRemains
         expr: max without (instance, pod) (flowplane_concerns{concern="move_remains"}) > 0
         for: 30m
@@ -389,7 +389,7 @@ groups:
         annotations:
           concern: move_remains
           summary: What moves to {{ $labels.region }} have left behind cannot be copied or deleted.
-          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+          runbook: docs/runbook/clusters.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneRegionNotDrained
         expr: max without (instance, pod) (flowplane_concerns{concern="undrained"}) > 0
         for: 6h
@@ -397,7 +397,7 @@ groups:
         annotations:
           concern: undrained
           summary: Clusters are still in {{ $labels.region }} after its deadline.
-          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+          runbook: docs/runbook/clusters.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneClustersLost
         expr: max without (instance, pod) (flowplane_concerns{concern="lost"}) > 0
         for: 10m
@@ -405,7 +405,7 @@ groups:
         annotations:
           concern: lost
           summary: Clusters of the lost region {{ $labels.region }} have not been recovered.
-          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+          runbook: docs/runbook/clusters.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneClustersBehind
         expr: max without (instance, pod) (flowplane_concerns{concern="behind"}) > 0
         for: 14d
@@ -413,7 +413,7 @@ groups:
         annotations:
           concern: behind
           summary: A later release is waiting for {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/admin/catalogue.md
+          runbook: docs/admin/catalogue.md#upgrading-the-fleet
       - alert: FlowplaneRegionSettingsPending
         expr: max without (instance, pod) (flowplane_concerns{concern="settings"}) > 0
         for: 14d
@@ -445,7 +445,7 @@ groups:
         annotations:
           concern: full
           summary: Over 90 % of the memory, CPU or cluster limit of {{ $labels.region }} is allotted.
-          runbook: docs/admin/operating.md#regions
+          runbook: docs/admin/regions.md#opening-and-closing-a-region
       - alert: FlowplaneMaintenanceTooLong
         expr: max without (instance, pod) (flowplane_concerns{concern="maintenance"}) > 0
         for: 5m
@@ -453,7 +453,7 @@ groups:
         annotations:
           concern: maintenance
           summary: The region {{ $labels.region }} has been in maintenance for over 12 hours, without backups or repairs.
-          runbook: docs/admin/operating.md#maintenance
+          runbook: docs/admin/regions.md#maintenance
       - alert: FlowplaneMailUnsent
         expr: max without (instance, pod) (flowplane_concerns{concern="mail"}) > 0
         for: 5m
@@ -469,7 +469,7 @@ groups:
         annotations:
           concern: broker
           summary: Redis is unavailable, refuses to write, or runs in cluster mode.
-          runbook: docs/runbook.md#redis-is-unavailable
+          runbook: docs/runbook/control-plane.md#redis-is-unavailable
       - alert: FlowplaneCompanySignInFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="sign_in"}) > 0
         for: 5m
@@ -477,14 +477,14 @@ groups:
         annotations:
           concern: sign_in
           summary: The installation's sign-in provider does not answer, or refuses Flowplane.
-          runbook: docs/runbook.md#company-sign-in-fails
+          runbook: docs/runbook/control-plane.md#company-sign-in-fails
       - alert: FlowplaneClosuresStuck
         expr: max without (instance, pod) (flowplane_concerns{concern="closures"}) > 0
         labels: {severity: warning}
         annotations:
           concern: closures
           summary: The closure of an organization or an account is a day late.
-          runbook: docs/admin/operator-actions.md#closures
+          runbook: docs/admin/administering.md#closures
       - alert: FlowplanePaymentErrors
         expr: max without (instance, pod) (flowplane_concerns{concern="payments"}) > 0
         for: 1h
@@ -492,14 +492,14 @@ groups:
         annotations:
           concern: payments
           summary: Requests to the payment provider keep failing.
-          runbook: docs/runbook.md#payments-do-not-arrive
+          runbook: docs/runbook/control-plane.md#payments-do-not-arrive
       - alert: FlowplaneInvoiceNumbersUnconfirmed
         expr: max without (instance, pod) (flowplane_concerns{concern="numbers"}) > 0
         labels: {severity: warning}
         annotations:
           concern: numbers
           summary: No invoice is issued until an operator confirms the last number.
-          runbook: docs/runbook.md#stale-database
+          runbook: docs/runbook/control-plane.md#stale-database
       - alert: FlowplaneInvoicesWithoutFile
         expr: max without (instance, pod) (flowplane_concerns{concern="invoice_files"}) > 0
         for: 5m
@@ -538,4 +538,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No web process reports metrics, so no other alert can fire.
-          runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable
+          runbook: docs/runbook/control-plane.md#postgresql-is-read-only-full-or-unavailable

@@ -21,7 +21,7 @@ from tests.provisioning.rows import make_backup, make_fleet_upgrade, make_health
 
 pytestmark = pytest.mark.django_db
 LONG_AGO = timezone.now() - timedelta(days=400)
-MANUAL = Path(__file__).parents[3] / "docs/admin/retention.md"
+MANUAL = Path(__file__).parents[3] / "docs/reference/retention.md"
 
 
 def copy_of(row, **fields):
