@@ -26,12 +26,13 @@ CHANGED_COLUMNS = {
     # A restore pauses the clusters, and marks the database as stale.
     "provisioning_cluster": PAUSE_COLUMNS,
     "provisioning_installation": ["set_back_at", "report"],
-    # Migrations offer later releases and sizes, give the free plan a limit, and rename two models.
+    # Migrations offer later releases and sizes, give the free plan a limit, and rename models.
     "provisioning_channel": ["default_release_id"],
     "provisioning_release": ["is_offered"],
     "provisioning_plantype": ["is_offered"],
     "billing_plan": ["max_memory_mib"],
     "django_content_type": ["model"],
+    "auth_permission": ["name", "codename"],
 }
 
 
