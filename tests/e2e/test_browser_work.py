@@ -219,5 +219,5 @@ def test_a_new_process_gets_an_unused_id_from_its_name(ada, cluster_id):
 def test_an_agent_is_modelled_and_its_conversation_stays_text(ada, cluster_id, checker):
     steps = AgentSteps(ada, cluster_id, checker)
     steps.wait_for_view()
-    steps.read_conversation(ada.connect_shop(cluster_id))
+    steps.read_conversation(ada.connect_shop(cluster_id, "agent"))
     steps.use_template()

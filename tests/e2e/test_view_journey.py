@@ -113,7 +113,7 @@ def select_rows(ada, checker, cluster):
     expect(page.locator(".reading")).to_contain_text("“order.id” contains the text “10”.")
     expect(page.locator("#selection")).to_be_hidden()
     for row in (0, 2):
-        page.get_by_role("checkbox").nth(row).check()
+        page.locator("tbody").get_by_role("checkbox").nth(row).check()
     expect(page.locator("#selection")).to_contain_text("2 selected")
     checker.check()
     page.get_by_role("button", name="Cancel instances").click()
