@@ -54,6 +54,7 @@ ADDED_FIELDS: Final = {
         AddedField("runtimeInstructions", 8, "bytes", is_repeated=True),
         AddedField("tags", 9, "bytes", is_repeated=True),
         AddedField("businessId", 10, "bytes"),
+        AddedField("versionTag", 11, "bytes"),
         AddedField("isKeyNew", 1030, "bool"),
     ],
     "CreateProcessInstanceResponse": [

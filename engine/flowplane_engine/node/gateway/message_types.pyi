@@ -48,6 +48,7 @@ class UpdateJobTimeoutRequest(gateway_pb2.UpdateJobTimeoutRequest):  # type: ign
 
 class CreateProcessInstanceRequest(gateway_pb2.CreateProcessInstanceRequest):  # type: ignore[misc]
     runtimeInstructions: MutableSequence[bytes]
+    versionTag: bytes
     isKeyNew: bool
     tags: MutableSequence[bytes]
     businessId: bytes

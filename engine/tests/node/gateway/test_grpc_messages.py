@@ -18,6 +18,7 @@ from flowplane_engine.node.gateway.grpc_messages import (
 )
 from flowplane_engine.node.gateway.own_protocol import DeploymentReceipt
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
+from flowplane_engine.protocol.refusals import Refused
 
 START = instances.InstanceStart("order", 1, 2, "{}", "t", ("pay",), ("ship",), ("red", "größe"), "b")
 START_BUFFER = gateway.CreateProcessInstanceRequest(
@@ -404,3 +405,13 @@ def test_each_method_of_grpc_is_declared_with_its_own_messages():
                 assert not method.output_type.fields
             else:
                 assert command.response_type.DESCRIPTOR is method.output_type
+
+
+def test_a_start_by_version_tag_is_refused_instead_of_starting_the_latest_version():
+    # Camunda's clients send the tag as field 11 from 8.10 on.
+    content = (
+        gateway.CreateProcessInstanceRequest(bpmnProcessId="order", version=-1).SerializeToString() + b"\x5a\x02v1"
+    )
+
+    with pytest.raises(Refused, match="versionTag"):
+        instances.InstanceStart.FromString(content)

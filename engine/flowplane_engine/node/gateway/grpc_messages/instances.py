@@ -6,7 +6,7 @@ from typing import Self
 
 from msgspec import field
 
-from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.node.gateway.grpc_messages.encoding import (
     GrpcMessage,
     MessagePart,
@@ -69,6 +69,8 @@ class InstanceStart(GrpcMessage):
 
     @classmethod
     def _read_start(cls, buffer: gateway.CreateProcessInstanceRequest) -> Self:
+        if buffer.versionTag:
+            raise invalid_argument("This engine cannot start a process by its versionTag. Give the version or its key.")
         start = cls(
             buffer.bpmnProcessId, buffer.processDefinitionKey, buffer.version, buffer.variables, buffer.tenantId
         )
