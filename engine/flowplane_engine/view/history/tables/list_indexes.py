@@ -36,6 +36,15 @@ LIST_INDEXES: Final = {
 _BYTES_PER_ROW: Final = 200
 
 
+def write_limit(count: int) -> str:
+    """Return the clause that ends a sorted page.
+
+    If a recent SQLite knows the number, it sorts all rows rather than use an index that gives only the first part of
+    the order. It does not know the value of a sum.
+    """
+    return f"LIMIT {count} + 0"
+
+
 def add_list_indexes(file: Path, spare_bytes: int) -> None:
     """Build the missing ones, each in its own transaction. It may take minutes, during which nobody may write."""
     max_size = file.stat().st_size + spare_bytes

@@ -16,6 +16,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
 from flowplane_engine.view.history.deployments import read_tenant, read_time_zone
+from flowplane_engine.view.history.tables.list_indexes import write_limit
 from flowplane_engine.view.queries.camunda7.empty_values import is_ignored_member, is_ignored_parameter
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
 from flowplane_engine.view.queries.camunda7.ids import show_former_ids
@@ -98,7 +99,7 @@ class _ListQuery(NamedTuple):
 
     def select(self, columns: Sequence[str], limit: int, offset: int) -> str:
         """Return the statement for some rows in their order. They may have further columns after the given ones."""
-        page = f"LIMIT {limit} OFFSET {offset}"
+        page = f"{write_limit(limit)} OFFSET {offset}"
         if not self.terms:
             return f"{' UNION ALL '.join(_select_each(self.listing, columns, self.sql))} {page}"
         if not self.listing.further_sources:
@@ -109,7 +110,7 @@ class _ListQuery(NamedTuple):
         terms = [sql for sql, _ in self.terms]
         names = [f"key{number}" for number in range(len(key))]
         candidates = " UNION ALL ".join(
-            f"SELECT * FROM ({it} {self._order_after(key)} LIMIT {offset + limit})"
+            f"SELECT * FROM ({it} {self._order_after(key)} {write_limit(offset + limit)})"
             for it in _select_each(self.listing, [*map("{} AS {}".format, key, names, strict=False), *terms], self.sql)
         )
         keys = f"SELECT {', '.join(names)} FROM ({candidates} {self._order_after(key)} {page})"

@@ -73,7 +73,8 @@ _OF_ELEMENTS: Final = {
     "hasElementInstanceIncident": ELEMENTS.all_filters["hasIncident"],
 }
 _WITH_ELEMENT: Final = f"""EXISTS (
-    SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {ELEMENTS.where} AND {{}})"""
+    SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {ELEMENTS.where} AND {{}}
+    LIMIT 1)"""
 _RUNS: Final = "likelihood(i.state = 'active', 0.1)"
 _SUSPENSIONS: Final = "suspensions z CROSS JOIN instances zi ON zi.key = z.instance AND +zi.state = 'active'"
 RUNNING_STATES: Final = {

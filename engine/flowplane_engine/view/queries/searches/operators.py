@@ -91,7 +91,8 @@ class Related(NamedTuple):
         if values.database is None:
             return f"{self.key} IN ({keys})"
         if values.has_few_rows or values.database.execute(f"{keys} LIMIT 1 OFFSET {FEW_ROWS}", values).fetchone():
-            return f"EXISTS ({self.own.format(condition)})"
+            # Without the limit, a recent SQLite turns this into a join, and sorts all matches.
+            return f"EXISTS ({self.own.format(condition)} LIMIT 1)"
         values.has_few_rows = True
         return f"likelihood({self.key} IN ({keys}), 0.0001)"
 

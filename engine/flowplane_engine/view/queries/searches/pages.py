@@ -22,6 +22,7 @@ from flowplane_engine.protocol.searches.pages import (
     read_sort,
     write_page,
 )
+from flowplane_engine.view.history.tables.list_indexes import write_limit
 from flowplane_engine.view.queries.request import not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, all_of
 from flowplane_engine.view.queries.searches.windows import (
@@ -207,7 +208,7 @@ def _describe_page(rows: list[OrderedRow], parts: list[PagePart]) -> object:
 def _select_window(resource: Searchable, order: _Order, conditions: list[str], window: RowWindow) -> str:
     candidates = " UNION ALL ".join(
         f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {condition} "
-        f"ORDER BY {order.write(is_part=True)} LIMIT {window.skip + window.count})"
+        f"ORDER BY {order.write(is_part=True)} {write_limit(window.skip + window.count)})"
         for condition in conditions
         for source in resource.sources
     )
