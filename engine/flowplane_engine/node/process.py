@@ -161,7 +161,7 @@ def connect_parts(
     )
     throttle.find_lag_seconds = keeper.find_lag_seconds
     view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
-    meter = LoadMeter(node, folder.path, commands.times, keeper, view.presence)
+    meter = LoadMeter(node, folder.path, commands.times, keeper, view.presence if settings.has_view else None)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)
     writer = BackupWriter(archive)

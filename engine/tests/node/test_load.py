@@ -71,8 +71,19 @@ def test_the_figures_of_the_previous_release_are_kept(tmp_path):
         assert count(node) == 1
 
 
-def test_a_job_below_its_limit_waits_for_a_worker_also_over_a_restart(tmp_path):
+def test_a_node_without_a_view_does_not_claim_that_workers_are_missing(tmp_path):
     with NodeProcess(tmp_path / "data", program=("-c", QUICK_SAMPLES)) as node, ViewClient(node.port) as client:
+        client.deploy(process(start(), service_task("pay")))
+        client.start()
+
+        wait_until(lambda: read_load(node)["recent"]["job_wait_ms"] > 1500)
+
+        assert "No worker has asked" not in read_load(node)["explanation"]
+
+
+def test_a_job_below_its_limit_waits_for_a_worker_also_over_a_restart(tmp_path):
+    node = NodeProcess(tmp_path / "data", "--view", "yes", program=("-c", QUICK_SAMPLES))
+    with node, ViewClient(node.port) as client:
         for job_type in ("full", "free"):
             client.deploy(process(start(), service_task(job_type)))
             client.request("POST", "job-limits", json={"type": job_type, "concurrent_jobs": 1}).raise_for_status()

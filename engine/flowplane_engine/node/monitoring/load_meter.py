@@ -70,7 +70,7 @@ class LoadMeter:
     """Keeps `load` up to date."""
 
     def __init__(
-        self, node: Node, folder: Path, commands: CommandTimes, keeper: ViewKeeper, presence: WorkerPresence
+        self, node: Node, folder: Path, commands: CommandTimes, keeper: ViewKeeper, presence: WorkerPresence | None
     ) -> None:
         self._presence = presence
         self.commands = commands
@@ -149,7 +149,11 @@ class LoadMeter:
         limits = self._keeper.child.reached_limits
         now = node.clock.read_ms()
         at_limit = (*limits.list_types(now), *limits.list_starved(now))
-        asked = self._presence.take_asked_types()
+        if self._presence is None:
+            # Nodes without a view do not tell each other of workers, so they must not claim that there are none.
+            asked = {job_type for it in node.replicas.values() for job_type in it.state.ready_jobs}
+        else:
+            asked = self._presence.take_asked_types()
         waits = [self._job_waits[it.id].measure(it.state, seconds, at_limit, asked) for it in node.replicas.values()]
         return LongestWaits(max(it.served for it in waits), max(it.unserved for it in waits))
 
