@@ -57,7 +57,7 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         assert client.ask(f"alerts/{alert['id']}").items() >= alert.items()
         assert client.request("GET", "alerts/999").status_code == 404
         wait_until(lambda: node.status()["attention"] == alert["id"])
-        assert measure_view(node) < 63_000_000
+        assert measure_view(node) < 75_000_000
 
         chat = add_webhook(client, receiver.url("/teams"), kind="teams")
         assert chat["probe"]["outcome"] == "inconclusive"

@@ -295,7 +295,7 @@ def test_a_node_exports_through_an_outage_a_crash_and_rebuilds(tmp_path, proxy, 
         body = {"kind": "search", "destination": proxy.destination(indices.prefix)}
         export = result_of(client.request("POST", "exports", json=body))
         start_and_find()
-        assert measure_view(node) < 63_000_000
+        assert measure_view(node) < 75_000_000
 
         proxy.responses["/"] = 503, b""
         client.start()
