@@ -81,7 +81,7 @@ check-engine-types:
 	cd engine && ../$(BIN)/mypy
 
 check-structure:
-	PYTHONPATH=engine:client $(BIN)/lint-imports --config .importlinter.toml
+	PYTHONPATH=engine:client $(BIN)/lint-imports .importlinter.toml
 	! "$$($(BIN)/go env GOROOT)/bin/gofmt" -l terraform 2>&1 | grep .
 	$(BIN)/actionlint .github/workflows/*.yml
 

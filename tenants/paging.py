@@ -113,6 +113,9 @@ def _encode(row: Any, time_field: str) -> str:
 
 
 def _decode(cursor: str) -> tuple[datetime, UUID]:
+    # The decoder skips other characters, and Python 3.15 warns of some.
+    if not re.fullmatch(r"[A-Za-z0-9_=-]+", cursor):
+        raise InvalidRequest(_INVALID_CURSOR, field="cursor")
     try:
         padded = cursor + "=" * (-len(cursor) % 4)
         at, pk = base64.urlsafe_b64decode(padded.encode()).decode().split(" ")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from common.errors import InvalidRequest
@@ -21,6 +21,7 @@ def test_a_limit_outside_one_to_a_hundred_is_refused(limit: str) -> None:
 
 
 @given(st.text(min_size=1, max_size=60))
+@example("0/")
 def test_arbitrary_cursors_are_rejected(cursor: str) -> None:
     with pytest.raises(InvalidRequest, match="cursor is not valid"):
         parse_page("", cursor)
