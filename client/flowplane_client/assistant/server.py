@@ -55,8 +55,7 @@ def build_server(
     previews = Previews()
     groups = [ReadingTools(client), *([ChangingTools(client, previews)] if allows_changes else [])]
     methods = {name: getattr(group, name) for group in groups for name in list_tools(type(group))}
-    # An adapter of a function checks the arguments, and then calls it.
-    adapters: dict[str, TypeAdapter[Any]] = {name: TypeAdapter(method) for name, method in methods.items()}
+    adapters = {name: _adapt(method) for name, method in methods.items()}
     processes = ProcessTools(client, previews.keep, clusters, taken=list(methods))
 
     async def describe(_context: Any, _request: Any) -> types.ListToolsResult:

@@ -373,16 +373,13 @@ class StoreClient:
     def _lists_versions(self) -> bool:
         return self._versioning is _Versioning.ON
 
-    @cached_property
-    def _versioning(self) -> _Versioning:
-        """Whether the bucket has versions. Versioning can be turned on at any time, so a client serves one task."""
-        return self._ask_versioning()
-
     @property
     def _generations(self) -> Generations:
         return Generations(self._client, self._settings.bucket)
 
-    def _ask_versioning(self) -> _Versioning:
+    @cached_property
+    def _versioning(self) -> _Versioning:
+        """Whether the bucket has versions. Versioning can be turned on at any time, so a client serves one task."""
         status = None
         with translate_store_errors():
             try:
