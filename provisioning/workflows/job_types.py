@@ -52,6 +52,9 @@ def read_job_types(
     if not credential.is_limited_to_job_types:
         return None
     found = send(actor, cluster, _READ, _READ.fill(credential.client_id), view_tokens=view_tokens)
+    # The change's response was lost. Whoever sees its list will not repeat it, and a restore must not undo it.
+    if found["revision"] > credential.job_types_revision:
+        credentials.record_list_revision(credential, int(found["revision"]))
     return list(found["job_types"]) if found["revision"] >= credential.job_types_revision else []
 
 

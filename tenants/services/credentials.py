@@ -294,6 +294,12 @@ def confirm_job_types(
     return changes
 
 
+@transaction.atomic
+def record_list_revision(credential: Credential, revision: int) -> None:
+    """Revoke a credential's lists from before the one that its cluster has shown."""
+    revoke_job_type_lists(Credential.objects.select_for_update().get(pk=credential.pk), revision)
+
+
 # --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------
 
 

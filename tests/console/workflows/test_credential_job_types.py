@@ -125,6 +125,23 @@ def test_a_token_gets_no_job_by_an_earlier_list_even_if_the_node_lacks_the_revoc
     assert (worker.poll("pay"), worker.poll("pack")) == (403, 200)
 
 
+def test_reading_a_list_whose_change_was_never_confirmed_revokes_the_earlier_ones(create, browser, bob):
+    worker = create(scopes=[LIMITED])
+    worker.limit("pack", "pay")
+    row = Credential.objects.filter(pk=worker.created["id"])
+    before = row.values("job_types_revision", "job_types_revocation_number").get()
+    worker.limit("pack")
+    revoked = worker.list_min_revisions()
+    # This is what a lost response leaves behind.
+    row.update(**before)
+    assert worker.list_min_revisions() != revoked
+
+    page = browser(make_person(bob.organization, role=Role.VIEWER)).get(worker.page)
+
+    assert "<li>pack</li>" in page.text
+    assert worker.list_min_revisions() == revoked
+
+
 def test_the_change_log_has_each_list_with_its_author(create, view, browser, bob):
     worker = create(scopes=[LIMITED])
     for job_types in ("pay", "pack"), ("pack", "pay"), ("pack",):
