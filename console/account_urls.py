@@ -12,6 +12,7 @@ urlpatterns = [
     path("email/", unconfirmed_accounts.AddressesPage.as_view(), name="account_email"),
     path("", include("allauth.account.urls")),
     path("demo/", first_visit.demo_sign_in, name="demo_sign_in"),
+    path("company-address/<uuid:membership_id>/", unconfirmed_accounts.prove_address, name="company_address"),
     path("2fa/", include("allauth.mfa.urls")),
     path("2fa/required/", sign_in.operator_second_factor, name="operator_second_factor"),
     path("2fa/needed/", sign_in.member_second_factor, name="member_second_factor"),

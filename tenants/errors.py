@@ -105,6 +105,12 @@ class ProviderRequired(RequirementUnmet):
     code = "identity_provider_required"
 
 
+class CompanyAddressRequired(RequirementUnmet):
+    """The member's account is unconfirmed, and the session has not opened a link that was mailed to their address."""
+
+    code = "company_address_required"
+
+
 class SessionConfined(NotPermitted):
     """A session from an organization's identity provider opens neither the account nor other organizations."""
 

@@ -29,6 +29,7 @@ from tenants.db_time import database_now
 from tenants.models import Departure, MailKind, OutgoingMail
 from tenants.periodic import isolating
 from tenants.recovery import may_recover
+from tenants.tokens.address_links import sign_address_link
 
 log = logging.getLogger(__name__)
 
@@ -347,6 +348,11 @@ def _invitation_link(row: OutgoingMail) -> str | None:
     return _absolute(INVITATION_PATH + tokens.token_of(invitation))
 
 
+def _company_address_link(row: OutgoingMail) -> str | None:
+    page = reverse("company_address", args=[row.subject_id])
+    return _absolute(f"{page}?key={sign_address_link(row.subject_id)}")
+
+
 def _departure_page(row: OutgoingMail) -> str | None:
     departure = Departure.objects.filter(pk=row.subject_id, settled_at=None).first()
     return _absolute(f"/departures/{departure.pk}?organization={departure.organization_id}") if departure else None
@@ -360,6 +366,7 @@ _LINKS = {
     MailKind.INVITATION: _invitation_link,
     MailKind.SECURITY_NOTICE: _reset_page,
     MailKind.ADDRESS_CHANGED: _reset_page,
+    MailKind.COMPANY_ADDRESS: _company_address_link,
     MailKind.DEPARTURE: _departure_page,
 }
 

@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 from typing import TypedDict
-from uuid import UUID
 
-from django.db import transaction
+from django.conf import settings
 from django.http import HttpRequest
+from django.urls import reverse
 from rest_framework.request import Request
 
 from tenants.auth import required_factor
-from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
-from tenants.models import IdentityProvider, Membership
+from tenants.errors import CompanyAddressRequired, ProviderRequired, RequirementUnmet, SignInNeeded
+from tenants.models import Membership
 from tenants.roles import Role
-from tenants.scoping import acting_in
-from tenants.services.federation.domains import verified_domains
 from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
 from tenants.services.federation.identity_providers import blank_provider
 
 PROVIDER_SESSION_KEY = "identity_provider"
+_PROVEN_ADDRESSES_KEY = "proven_company_addresses"
 
 
 class ProviderSession(TypedDict):
@@ -49,33 +48,37 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
     """Return why this session may not use one of its `visible_memberships`, or None."""
     if provider_session(request):
         return None
-    if reason := _explain_need_for_provider(membership):
-        return ProviderRequired(
-            reason, url=blank_provider(membership.organization_id).start_url, action="Use company sign-in"
-        )
-    return required_factor.unmet(membership)
+    return _unmet_provider(membership) or _unmet_address(request, membership) or required_factor.unmet(membership)
 
 
-def _explain_need_for_provider(membership: Membership) -> str:
-    """Return why only the organization's provider opens this membership, or ""."""
-    # The owner must be able to repair a broken provider.
-    if membership.role == Role.OWNER or not are_providers_allowed():
-        return ""
+def record_proven_address(request: HttpRequest, membership: Membership) -> None:
+    """Let this session open a membership whose account is unconfirmed."""
+    request.session[_PROVEN_ADDRESSES_KEY] = sorted({*_proven_memberships(request), str(membership.pk)})
+
+
+def _proven_memberships(request: HttpRequest | Request) -> list[str]:
+    proven: list[str] = getattr(request, "session", {}).get(_PROVEN_ADDRESSES_KEY, [])
+    return proven
+
+
+def _unmet_provider(membership: Membership) -> ProviderRequired | None:
     organization = membership.organization
-    if organization.requires_provider:
-        return f"“{organization.name}” requires its members to use company sign-in."
-    # Without a provider, the rightful member would have no way in either.
-    if membership.is_account_unconfirmed and _has_provider(organization.pk):
-        return (
-            f"“{organization.name}” requires you to use company sign-in until its owner has confirmed your account, "
-            "because somebody else may have had that account before."
-        )
-    return ""
+    # The owner must be able to repair a broken provider.
+    if not organization.requires_provider or membership.role == Role.OWNER or not are_providers_allowed():
+        return None
+    return ProviderRequired(
+        f"“{organization.name}” requires its members to use company sign-in.",
+        url=blank_provider(organization.pk).start_url,
+        action="Use company sign-in",
+    )
 
 
-@transaction.atomic
-def _has_provider(organization_id: UUID) -> bool:
-    with acting_in(organization_id):
-        has_provider = IdentityProvider.objects.for_organization(organization_id).exists()
-        # A provider signs in only the addresses of verified domains.
-        return has_provider and bool(verified_domains(organization_id))
+def _unmet_address(request: HttpRequest | Request, membership: Membership) -> CompanyAddressRequired | None:
+    if not membership.is_account_unconfirmed or str(membership.pk) in _proven_memberships(request):
+        return None
+    return CompanyAddressRequired(
+        f"Somebody else may have had your account before. Until the owner of “{membership.organization.name}” has "
+        "reviewed it, a password or passkey alone does not open that organization.",
+        url=f"{settings.PUBLIC_URL}{reverse('company_address', args=[membership.pk])}",
+        action="Prove your company address",
+    )

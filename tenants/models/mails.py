@@ -40,6 +40,7 @@ class MailKind(models.TextChoices):
     OPERATOR_ACTION = "operator_action"
     CLOSURE = "closure"
     ADDRESS_CHANGED = "address_changed"
+    COMPANY_ADDRESS = "company_address"
     DEPARTURE = "departure"
     DEBT_NOTICE = "debt_notice"
     DEBT_SETTLED = "debt_settled"

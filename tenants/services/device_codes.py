@@ -107,6 +107,12 @@ def confirm(*, actor: Actor, request: DeviceRequest, subject_digest: str = "", f
     if (actor.permissions | actor.withheld).isdisjoint(request.scopes):
         raise NotPermitted("Your role in this organization has none of these scopes.")
     membership = lock_member(actor, own_membership(actor).pk)
+    # A login records no proof of a company address, so the gate would refuse its first request.
+    if membership.is_account_unconfirmed and not subject_digest:
+        raise NotPermitted(
+            "Your account is unconfirmed, so a command-line login needs company sign-in. "
+            "That ends when the owner has reviewed the account on the page Members."
+        )
     if Login.objects.filter(membership=membership, expires_at__gt=Now()).count() >= MAX_LOGINS:
         raise EntitlementExceeded(f"You have {MAX_LOGINS} logins already. Revoke one first.", limit=MAX_LOGINS)
     _answer(request, is_confirmed=True)

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from importlib import import_module
 
 import pytest
 from allauth.account.models import EmailAddress
-from django.apps import apps
-from django.db import connection
 from django.db.models import F
 from django.utils import timezone
 
@@ -32,17 +29,28 @@ from tenants.services.former_members import bar_address
 from tenants.services.organizations import replace_owner
 from tenants.services.retention import delete_old_events
 from tests.closing.steps import read_download
-from tests.conftest import WebClient, set_role
+from tests.conftest import set_role
 from tests.factories import make_membership, make_person
 from tests.provisioning.conftest import make_clusters, region
 from tests.sign_in.hosted_providers import by_lasting_id, entra_id, hire, okta, sign_in_at
 from tests.sign_in.saml_provider import make_provider
-from tests.sign_in.visitor import PASSWORD, text_of
+from tests.sign_in.shared_accounts import (
+    corp,
+    decide,
+    directory,
+    entry,
+    get_members,
+    list_marked,
+    set_password,
+    sign_in_as_leaver,
+    upgrade,
+)
+from tests.sign_in.visitor import text_of
 from tests.tenants.device_logins import call, log_in
 from tests.tenants.directory import ADA, Directory, member
 from tests.tenants.mailbox import accounts_reset_by, deliver_all
 
-__all__ = ["region"]
+__all__ = ["corp", "directory", "entry", "region"]
 pytestmark = pytest.mark.django_db
 NEW = "new@corp.example"
 NEXT_HOLDER = hire(ADA)
@@ -54,67 +62,10 @@ def old_events(monkeypatch):
     monkeypatch.setattr(AuditEvent._meta.get_field("at"), "get_default", lambda: timezone.now() - timedelta(days=365))
 
 
-@pytest.fixture
-def corp(alice):
-    return make_provider(alice)
-
-
-@pytest.fixture
-def directory(alice):
-    return Directory(alice)
-
-
-@pytest.fixture
-def entry(directory):
-    """Leave the rows that 0.5.0 left when it gave a deleted user's account to the next holder of their mail alias."""
-    # A lasting id still takes the path that a name took then.
-    leaver = directory.add(ADA, externalId="4711")
-    set_password(member().user)
-    directory.send("delete", leaver)
-    entry = directory.add(ADA, externalId="4711")
-    directory.patch(entry, ("replace", "externalId", "ada"))
-    return entry
-
-
-def set_password(user):
-    user.set_password(PASSWORD)
-    user.save()
-
-
 def let_a_day_pass():
     User.objects.update(date_joined=F("date_joined") - timedelta(days=1))
     for model in (Membership, ScimUser, IdentityProvider):
         model.objects.update(created_at=F("created_at") - timedelta(days=1))
-
-
-def upgrade():
-    """Run the migration, and return the addresses of the members whom it has marked."""
-    migration = import_module("tenants.migrations.0054_mark_reused_accounts")
-    migration.mark_reused_accounts(apps, connection.schema_editor())
-    return list_marked()
-
-
-def list_marked():
-    return sorted(it.user.email for it in Membership.objects.all() if it.is_account_unconfirmed)
-
-
-def sign_in_as_leaver():
-    client = WebClient()
-    client.post("/accounts/login/", {"login": ADA, "password": PASSWORD})
-    set_role("flowplane_system")
-    return client
-
-
-def get_members(client, organization):
-    response = client.get("/api/v1/members", headers={"X-Organization": str(organization.pk)})
-    set_role("flowplane_system")
-    return response
-
-
-def decide(client, action, membership):
-    response = client.post(f"/api/v1/members/{membership.pk}/{action}-account", {}, format="json")
-    set_role("flowplane_system")
-    return response
 
 
 @pytest.mark.parametrize("address", [ADA, NEW])
@@ -160,15 +111,6 @@ def test_an_address_that_was_barred_without_a_removal_marks_nobody(alice, acorn,
     bar_address(acorn.pk, ADA)
 
     assert upgrade() == []
-
-
-def test_a_provider_without_a_domain_locks_no_marked_member_out(acorn, corp, entry):
-    upgrade()
-    assert get_members(sign_in_as_leaver(), acorn).status_code == 403
-
-    Domain.objects.all().delete()
-
-    assert get_members(sign_in_as_leaver(), acorn).status_code == 200
 
 
 def test_a_member_whose_new_account_has_a_subaddress_is_told_so(alice, api, birch, entry):
@@ -279,7 +221,7 @@ def test_members_with_their_first_account_are_not_marked(alice, acorn, bob):
     assert upgrade() == []
 
 
-def test_only_the_provider_opens_the_membership_until_the_owner_confirms_it(alice, acorn, birch, api, corp, entry):
+def test_the_password_opens_the_membership_only_after_the_owner_has_confirmed_it(alice, acorn, birch, api, corp, entry):
     make_membership(birch, user=member().user, role="viewer")
     leaver = sign_in_as_leaver()
     login = log_in(leaver)
@@ -289,7 +231,7 @@ def test_only_the_provider_opens_the_membership_until_the_owner_confirms_it(alic
     upgrade()
 
     assert call(login).status_code == 401
-    assert "until its owner has confirmed your account" in get_members(leaver, acorn).json()["detail"]
+    assert get_members(leaver, acorn).json()["code"] == "company_address_required"
     assert get_members(sign_in_as_leaver(), acorn).status_code == 403
     assert get_members(leaver, birch).status_code == 200
     assert get_members(sign_in_at(entra_id, corp, NEXT_HOLDER).client, acorn).status_code == 200
@@ -301,13 +243,13 @@ def test_only_the_provider_opens_the_membership_until_the_owner_confirms_it(alic
     assert decide(api(alice), "replace", member()).status_code == 409
 
 
-def test_without_a_provider_the_password_still_works_and_the_owner_is_warned(alice, acorn, api, directory, entry):
+def test_the_mark_outlasts_a_new_mapping_and_a_return_and_the_owner_is_warned(alice, acorn, api, directory, entry):
     upgrade()
     directory.patch(entry, ("replace", "externalId", NEXT_HOLDER.object_id))
     directory.activate(entry, False)
     directory.activate(entry, True)
 
-    assert get_members(sign_in_as_leaver(), acorn).status_code == 200
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 403
     (warning,) = api(alice).get("/api/v1/scim-tokens").json()["items"][0]["warnings"]
     assert f"an earlier holder of their address: {ADA}." in warning
     exported = read_download(api(alice).get("/api/v1/organizations/current/export"))["memberships"]
@@ -372,24 +314,6 @@ def test_an_operator_cannot_make_a_marked_account_the_owner(alice, acorn, entry)
 
     with pytest.raises(InvalidMember, match="Choose another user"):
         replace_owner(actor=SYSTEM, organization_id=acorn.pk, email=ADA)
-
-
-def test_only_another_owner_confirms_the_owners_account(alice, acorn, api, browser):
-    colleague = make_person(acorn)
-    User.objects.filter(pk=alice.user.pk).update(unconfirmed_organization_ids=[acorn.pk])
-    page = browser(alice).get(f"/members/{alice.membership.pk}/account")
-    assert "Another owner must review your account" in text_of(page)
-    assert "Confirm account" not in text_of(page)
-    set_role("flowplane_system")
-
-    refused = decide(api(alice), "confirm", alice.membership)
-
-    assert (refused.status_code, list_marked()) == (409, [alice.user.email])
-    api(alice).post(
-        "/api/v1/organizations/current/transfer", {"member_id": str(colleague.membership.pk)}, format="json"
-    )
-    set_role("flowplane_system")
-    assert (decide(api(colleague), "confirm", alice.membership).status_code, list_marked()) == (200, [])
 
 
 @pytest.mark.parametrize(

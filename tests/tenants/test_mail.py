@@ -92,6 +92,8 @@ def test_every_mail_has_a_subject_a_body_and_a_link(kind: MailKind, settings: An
     subject_id = address_id if kind is MailKind.CONFIRM_ADDRESS else "password_changed"
     if kind is MailKind.DEPARTURE:
         subject_id = str(Departure.objects.create(pk=uuid4(), organization=invitation.organization).pk)
+    if kind is MailKind.COMPANY_ADDRESS:
+        subject_id = str(uuid4())
     row = queue(kind=kind, address=user.email, user=user, invitation=invitation, subject_id=subject_id)
     rendered = mail.render(OutgoingMail.objects.get(pk=row.pk))
     assert rendered is not None

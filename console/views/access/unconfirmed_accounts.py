@@ -10,14 +10,17 @@ from allauth.account.views import EmailView
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
-from django.views.decorators.http import require_GET, require_POST
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import Conflict
-from console.views.common import call_and_redirect, organization_page
+from console.views.common import call_and_redirect, no_store, organization_page, user_page
 from tenants import selectors
 from tenants.actor import Actor
+from tenants.auth import gate, switch_organization
 from tenants.roles import Permission
+from tenants.services.federation.company_addresses import find_company_address, get_own_membership, send_address_link
 from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account, require_usable_as_primary
+from tenants.tokens.address_links import is_address_link_valid
 
 
 class AddressesPage(EmailView):
@@ -32,6 +35,27 @@ class AddressesPage(EmailView):
                 messages.error(request, error.message)
                 return redirect("account_email")
         return super().post(request, *args, **kwargs)
+
+
+@require_http_methods(["GET", "POST"])
+@no_store
+@user_page
+def prove_address(request: HttpRequest, actor: Actor, membership_id: UUID) -> HttpResponse:
+    """Mail a link to the member's company address, and let the session that opens the link into the organization."""
+    member = get_own_membership(user_id=UUID(actor.principal_id), membership_id=membership_id)
+    key = request.GET.get("key")
+    is_proven = key is not None and is_address_link_valid(key, member.pk)
+    if is_proven:
+        gate.record_proven_address(request, member)
+    if is_proven or not member.is_account_unconfirmed:
+        switch_organization(request, member.organization_id)
+        return redirect("console:home")
+    if request.method == "POST":
+        service = partial(send_address_link, member=member)
+        return call_and_redirect(request, service, "Link sent. Open it in this browser within an hour.", request.path)
+    if key is not None:
+        messages.error(request, "This link has expired or is incomplete. Send a new one.")
+    return render(request, "account/company_address.html", {"member": member, "address": find_company_address(member)})
 
 
 @require_GET

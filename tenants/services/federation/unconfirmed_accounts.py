@@ -21,6 +21,7 @@ from tenants.roles import Permission
 from tenants.scoping import acting_as, acting_in
 from tenants.services.address_reuse import create_stand_in, free_address
 from tenants.services.federation.addresses import claim_account
+from tenants.services.federation.company_addresses import find_company_address
 from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
@@ -32,14 +33,14 @@ from tenants.services.organizations import lock_member, lock_organization, remov
 
 @transaction.atomic
 def confirm_account(*, actor: Actor, membership_id: UUID) -> Membership:
-    """Record that nobody but the member has had their account. Raises `Conflict`, `NotFound`, `NotPermitted`."""
+    """Record that nobody but the member has had their account.
+
+    Owners may confirm their own, because the gate admits only a session that has proven their company address.
+
+    Raises:
+        Conflict, NotFound, NotPermitted.
+    """
     member = _lock_unconfirmed(actor, membership_id)
-    # Company sign-in would prove no more, because whoever has the owner's password can change the provider.
-    if str(member.user_id) == actor.principal_id:
-        raise Conflict(
-            "You cannot confirm your own account, because an earlier holder could do so with its password. "
-            "Make another member the owner, who can confirm the account and then make you the owner again."
-        )
     remaining = Func(F("unconfirmed_organization_ids"), Value(actor.organization), function="array_remove")
     User.objects.filter(pk=member.user_id).update(unconfirmed_organization_ids=remaining)
     member.user.refresh_from_db()
@@ -63,7 +64,7 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
         raise Conflict("An operator has deactivated this account, so nobody can sign in to it. Ask an operator.")
     entries = ScimUser.objects.for_organization(actor.organization)
     entry = entries.filter(user=former.user_id).first()
-    address = _find_address(former, entry)
+    address = _find_verified_address(former)
     group_ids = list(former.places.values_list("group", flat=True))
     new_id = uuid4()
     _move_settings(former, new_id)
@@ -136,10 +137,8 @@ def _lock_unconfirmed(actor: Actor, membership_id: UUID) -> Membership:
     return member
 
 
-def _find_address(member: Membership, entry: ScimUser | None) -> str:
-    """Return the member's address in the company. The account's own comes last, because its holder can change it."""
-    listed = entry.address if entry else ""
-    address = listed or member.awaited_address or member.provider_address or member.user.email.lower()
+def _find_verified_address(member: Membership) -> str:
+    address = find_company_address(member) or member.user.email.lower()
     if not is_verified_address(member.organization_id, address):
         raise Conflict(
             f"{address} is not in a domain that you have verified. Verify that domain, or remove the member."

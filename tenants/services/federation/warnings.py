@@ -49,7 +49,7 @@ _NAMES_FROM_DIRECTORY: Final = (
 )
 _UNCONFIRMED_ACCOUNTS: Final = (
     "These members may have got the account of an earlier holder of their address: {addresses}. "
-    "That person’s password may still work. On the page Members, choose “Review account” for each of them."
+    "They need company sign-in or a mailed link until you choose “Review account” for them on the page Members."
 )
 _NAMED_ADDRESSES: Final = 20
 

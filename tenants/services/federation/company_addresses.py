@@ -1,0 +1,57 @@
+"""Mails a member with an unconfirmed account the link that the account's earlier holder cannot get.
+
+See docs/design/access.md#unconfirmed-accounts.
+"""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.core.cache import cache
+from django.db import transaction
+
+from common.errors import Conflict, NotFound
+from tenants.models import MailKind, Membership, ScimUser
+from tenants.recovery import confirmed_addresses
+from tenants.scoping import acting_as, acting_in
+from tenants.services.federation.domains import is_verified_address
+from tenants.services.mails import queue_mail
+
+# The earlier holder can ask for mails too. Each link also works for the member, so that locks nobody out.
+_PAUSE_SECONDS = 300
+
+
+@transaction.atomic
+def get_own_membership(*, user_id: UUID, membership_id: UUID) -> Membership:
+    """Return one of the user's memberships, although their session may not open it yet. Raises `NotFound`."""
+    with acting_as(user_id):
+        own = Membership.objects.filter(user_id=user_id).select_related("organization", "user")
+        member = own.filter(pk=membership_id).first()
+    if member is None:
+        raise NotFound("This link is for another account, or its membership has ended. Sign out, and open it again.")
+    return member
+
+
+@transaction.atomic
+def find_company_address(member: Membership) -> str:
+    """Return the address that the organization controls for this member, or "".
+
+    The account's own addresses come last, and count only in a verified domain, because its earlier holder can add one.
+    """
+    with acting_in(member.organization_id):
+        entry = ScimUser.objects.for_organization(member.organization_id).filter(user=member.user_id).first()
+        if given := (entry.address if entry else "") or member.awaited_address or member.provider_address:
+            return given
+        own = confirmed_addresses(member.user)
+        return next((address for address in own if is_verified_address(member.organization_id, address)), "")
+
+
+@transaction.atomic
+def send_address_link(*, member: Membership) -> None:
+    """Queue the link for the member's company address. Raises `Conflict`."""
+    address = find_company_address(member)
+    if not address:
+        raise Conflict("Flowplane knows no company address of yours.")
+    if not cache.add(f"company-address:{member.pk}", True, _PAUSE_SECONDS):
+        raise Conflict("A link was sent within the last five minutes. Open that one, or ask again later.")
+    queue_mail(kind=MailKind.COMPANY_ADDRESS, address=address, user=member.user, subject_id=str(member.pk))

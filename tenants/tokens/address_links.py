@@ -1,0 +1,24 @@
+"""The key in the link that proves a member's company address."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from uuid import UUID
+
+from django.core import signing
+
+LIFETIME = timedelta(hours=1)
+_SALT = "company-address"
+
+
+def sign_address_link(membership_id: UUID | str) -> str:
+    """Return a key that works for this membership only."""
+    return signing.dumps(str(membership_id), salt=_SALT)
+
+
+def is_address_link_valid(key: str, membership_id: UUID) -> bool:
+    """Return whether the key was signed for this membership within the `LIFETIME`."""
+    try:
+        return bool(signing.loads(key, salt=_SALT, max_age=LIFETIME) == str(membership_id))
+    except signing.BadSignature:
+        return False

@@ -1,0 +1,165 @@
+"""An unconfirmed account opens its organization only with a link that its earlier holder cannot get."""
+
+from datetime import timedelta
+
+import pytest
+
+from tenants.models import Domain, Login, MailKind, Membership, OutgoingMail, ScimUser
+from tenants.services.accounts import make_primary
+from tenants.tokens import address_links
+from tests.conftest import WebClient, set_role
+from tests.sign_in.hosted_providers import entra_id, hire, sign_in_at
+from tests.sign_in.shared_accounts import (
+    corp,
+    decide,
+    directory,
+    entry,
+    get_members,
+    list_marked,
+    sign_in_as_leaver,
+    upgrade,
+)
+from tests.sign_in.visitor import text_of
+from tests.tenants.device_logins import call, log_in, oauth
+from tests.tenants.directory import ADA, member
+from tests.tenants.mailbox import deliver_all, link_in
+
+__all__ = ["corp", "directory", "entry"]
+pytestmark = pytest.mark.django_db
+PRIVATE = "ada@private.example"
+
+
+@pytest.fixture
+def marked(entry):
+    upgrade()
+
+
+def visit(client, path, method="get"):
+    page = getattr(client, method)(path, follow=True)
+    set_role("flowplane_system")
+    return page
+
+
+def page_of(membership):
+    return f"/accounts/company-address/{membership.pk}/"
+
+
+def ask_for_link(client, membership):
+    """Return the mail's recipient, and its link."""
+    assert "Link sent." in text_of(visit(client, page_of(membership), "post"))
+    (mail,) = [it for it in deliver_all() if "company-address" in it.body]
+    return mail.to, link_in(mail, "company-address")
+
+
+def make_private_address_primary():
+    user = member().user
+    make_primary(user=user, address=PRIVATE)
+    return Membership.objects.get(user=user)
+
+
+def make_owner(alice):
+    Membership.objects.filter(pk=alice.membership.pk).update(role="admin")
+    Membership.objects.filter(pk=member().pk).update(role="owner")
+
+
+@pytest.mark.parametrize("is_owner", [False, True])
+def test_the_link_opens_only_the_session_that_follows_it(alice, acorn, is_owner, marked):
+    if is_owner:
+        make_owner(alice)
+    leaver, holder = sign_in_as_leaver(), sign_in_as_leaver()
+    refusal = visit(leaver, "/members")
+    assert (refusal.status_code, page_of(member()) in refusal.text) == (403, True)
+
+    _, link = ask_for_link(leaver, member())
+    visit(holder, link)
+
+    assert get_members(holder, acorn).status_code == 200
+    assert get_members(leaver, acorn).json()["code"] == "company_address_required"
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 403
+
+
+@pytest.mark.parametrize("has_directory", [True, False])
+def test_the_link_goes_to_the_company_although_the_leaver_has_made_a_private_address_primary(has_directory, marked):
+    leaver = sign_in_as_leaver()
+    membership = make_private_address_primary()
+    if not has_directory:
+        ScimUser.objects.all().delete()
+
+    recipients, _ = ask_for_link(leaver, membership)
+
+    assert recipients == [ADA]
+
+
+def test_an_account_without_a_company_address_gets_no_link_and_is_told_what_to_do(marked):
+    ScimUser.objects.all().delete()
+    Domain.objects.all().delete()
+
+    page = visit(sign_in_as_leaver(), page_of(member()), "post")
+
+    assert "ask its owner to review your account" in text_of(page)
+    assert not OutgoingMail.objects.filter(kind=MailKind.COMPANY_ADDRESS).exists()
+
+
+def test_a_link_is_useless_without_the_account(acorn, alice, browser, marked):
+    _, link = ask_for_link(sign_in_as_leaver(), member())
+    stranger = WebClient()
+
+    visit(stranger, link)
+
+    assert get_members(stranger, acorn).status_code == 401
+    assert visit(browser(alice), link).status_code == 404
+
+
+@pytest.mark.parametrize("fault", ["expired", "cut", "foreign"])
+def test_a_bad_link_opens_nothing(alice, acorn, monkeypatch, fault, marked):
+    client = sign_in_as_leaver()
+    _, link = ask_for_link(client, member())
+    if fault == "expired":
+        monkeypatch.setattr(address_links, "LIFETIME", timedelta(seconds=-1))
+    elif fault == "cut":
+        link = link[:-3]
+    else:
+        link = f"{page_of(member())}?key={address_links.sign_address_link(alice.membership.pk)}"
+
+    page = visit(client, link)
+
+    assert "This link has expired or is incomplete." in text_of(page)
+    assert get_members(client, acorn).status_code == 403
+
+
+def test_the_leaver_cannot_flood_the_mailbox(marked):
+    leaver = sign_in_as_leaver()
+    ask_for_link(leaver, member())
+
+    page = visit(leaver, page_of(member()), "post")
+
+    assert "within the last five minutes" in text_of(page)
+    assert OutgoingMail.objects.filter(kind=MailKind.COMPANY_ADDRESS).count() == 1
+
+
+def test_a_command_line_login_needs_company_sign_in(corp, marked):
+    client = sign_in_as_leaver()
+    visit(client, ask_for_link(client, member())[1])
+
+    refusal = client.post("/device", {"user_code": oauth("device_authorization")["user_code"]})
+
+    set_role("flowplane_system")
+    assert "a command-line login needs company sign-in" in text_of(refusal)
+    assert not Login.objects.exists()
+    assert call(log_in(sign_in_at(entra_id, corp, hire(ADA)).client)).status_code == 200
+
+
+def test_an_owner_confirms_their_own_account_only_after_the_link(alice, acorn, corp, marked):
+    make_owner(alice)
+    client = sign_in_as_leaver()
+    # Whoever had the owner's password before the upgrade may have changed the provider.
+    for session in (client, sign_in_at(entra_id, corp, hire(ADA)).client):
+        assert decide(session, "confirm", member()).status_code == 403
+    visit(client, ask_for_link(client, member())[1])
+    page = text_of(visit(client, f"/members/{member().pk}/account"))
+    assert ("Confirm account" in page, "Replace account" in page) == (True, False)
+
+    assert decide(client, "confirm", member()).status_code == 200
+
+    assert list_marked() == []
+    assert get_members(sign_in_as_leaver(), acorn).status_code == 200
