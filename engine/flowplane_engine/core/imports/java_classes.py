@@ -8,6 +8,9 @@ from typing import Any, Final, NamedTuple
 from flowplane_engine.core.imports.java_streams import PRIMITIVE_LAYOUTS, JavaObject, NotConvertible
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, PRIMITIVES
 
+MAX_VALUES: Final = 200_000
+TOO_MANY_VALUES: Final = f"has more than {MAX_VALUES:,} values"
+
 _LIST: Final = "ArrayList"
 _SET: Final = "LinkedHashSet"
 _MAP: Final = "LinkedHashMap"
@@ -82,6 +85,8 @@ def _open_array(found: JavaObject) -> Collection | None:
     code = found.class_name[1:]
     if code not in PRIMITIVES:
         return Collection(found.class_name, found.objects)
+    if len(found.data) > MAX_VALUES * PRIMITIVE_LAYOUTS[code].size:
+        raise NotConvertible(TOO_MANY_VALUES)
     numbers = PRIMITIVE_LAYOUTS[code].iter_unpack(found.data)
     return Collection(found.class_name, [JavaObject(CLASSES[PRIMITIVES[code]], {"value": it}) for (it,) in numbers])
 

@@ -17,9 +17,17 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.core.imports.java_classes import Collection, name_class, open_collection
+from flowplane_engine.core.flow.command_limits import MAX_WRITTEN_BYTES
+from flowplane_engine.core.imports.java_classes import (
+    MAX_VALUES,
+    TOO_MANY_VALUES,
+    Collection,
+    name_class,
+    open_collection,
+)
 from flowplane_engine.core.imports.java_streams import JavaObject, NotConvertible, read_stream
 from flowplane_engine.core.imports.java_values import is_single, read_single
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.inference import infer_type
@@ -35,8 +43,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.imports.documents import Instance, Variable
 
-MAX_VALUES: Final = 200_000
-
 _JAVA_FORMAT: Final = "application/x-java-serialized-object"
 _JSON_FORMAT: Final = "application/json"
 _KEY_TYPES: Final = ("String", "Short", "Integer", "Long")
@@ -46,14 +52,27 @@ _NOT_SHOWN: Final = object()
 _decode_shown: Final = msgspec.json.Decoder(float_hook=msgspec.Raw).decode
 
 
+class _Room:
+    """The bytes of JSON that a tree's variables may still become. A short stream can refer to one text many times."""
+
+    def __init__(self) -> None:
+        self._left = MAX_WRITTEN_BYTES
+
+    def take(self, size: int) -> None:
+        self._left -= size
+        if self._left < 0:
+            raise NotConvertible(f"takes its instance beyond {MAX_WRITTEN_BYTES // MEGABYTE} MB as JSON")
+
+
 def convert_variables(document: Instance) -> None:
     """Give each Object of a tree that is not JSON its JSON and its type, or else a `refusal`."""
+    room = _Room()
     for instance in document.walk():
         for variable in instance.variables:
             data_format = (variable.value_info or {}).get("serializationDataFormat")
             has_content = variable.deserialized is not None or bytes(variable.value) != b"null"
             if data_format not in (None, _JSON_FORMAT) and has_content and not variable.error_message:
-                _convert_variable(variable, str(data_format))
+                _convert_variable(variable, str(data_format), room)
             elif CLASSES["BigDecimal"] in str((variable.value_info or {}).get("objectTypeName")):
                 _restore_places(variable)
 
@@ -71,7 +90,7 @@ def _restore_places(variable: Variable) -> None:
         variable.value = msgspec.Raw(join(join(value).decode()))
 
 
-def _convert_variable(variable: Variable, data_format: str) -> None:
+def _convert_variable(variable: Variable, data_format: str, room: _Room) -> None:
     subject = f"The variable {variable.name!r}"
     if bytes(variable.value) == b"null":
         variable.refusal = f"{subject} came without the classes of its items. Import it with flowctl 0.4.0 or later."
@@ -83,7 +102,7 @@ def _convert_variable(variable: Variable, data_format: str) -> None:
     try:
         content = b64decode(msgspec.json.decode(variable.value, type=str))
         shown = _NOT_SHOWN if variable.deserialized is None else _decode_shown(variable.deserialized)["value"]
-        stored = _convert_stream(content, shown)
+        stored = _convert_stream(content, shown, room)
     except NotConvertible as error:
         reason = f"{error}, so an expression could get another result in a cluster"
     except (
@@ -127,9 +146,9 @@ def list_changes(variable: Variable) -> Iterator[str]:
         )
 
 
-def _convert_stream(content: bytes, shown: Any) -> Stored:
+def _convert_stream(content: bytes, shown: Any, room: _Room) -> Stored:
     """Return a serialized value as a variable holds it. `shown` is the source's JSON. Raises `NotConvertible`."""
-    converter = _Converter()
+    converter = _Converter(room)
     value = converter.convert(read_stream(content), shown, 0)
     if converter.lacks_order:
         raise NotConvertible("holds a hashed collection whose order the source does not show")
@@ -151,19 +170,27 @@ class _Converter:
         lacks_order: whether it had to guess an order. It goes on then, since an unknown class is the clearer reason.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, room: _Room) -> None:
         self.lacks_order = False
         self._count = 0
+        self._room = room
 
     def convert(self, found: Any, shown: Any, depth: int) -> Any:
         self._count += 1
         if self._count > MAX_VALUES:
-            raise NotConvertible(f"has more than {MAX_VALUES:,} values")
+            raise NotConvertible(TOO_MANY_VALUES)
         if is_single(found):
-            return read_single(found)
+            value = read_single(found)
+            if isinstance(value, int | Decimal):
+                self._room.take(len(str(value)))
+            return value
         if depth >= MAX_DEPTH:
             raise NotConvertible(f"is nested more than {MAX_DEPTH} levels deep")
         collection = open_collection(found)
+        if len(collection.parts) > 2 * MAX_VALUES:
+            raise NotConvertible(TOO_MANY_VALUES)
+        # This comes before anything copies a text, as the sorting of a set does.
+        self._room.take(sum(1 + len(part) if isinstance(part, str) else 1 for part in collection.parts))
         is_shown = shown is not _NOT_SHOWN
         if collection.is_hashed and not is_shown:
             self.lacks_order |= len(collection.parts) > (2 if collection.is_map else 1)

@@ -4,8 +4,12 @@ import json
 from base64 import b64decode, b64encode
 from random import Random
 
+import msgspec
 import pytest
-from flowplane_engine.core.imports.java_variables import MAX_VALUES
+from flowplane_engine.core.imports.documents import Instance
+from flowplane_engine.core.imports.java_classes import MAX_VALUES, open_collection
+from flowplane_engine.core.imports.java_streams import NotConvertible, read_stream
+from flowplane_engine.core.imports.java_variables import convert_variables
 from tests.core.camunda7.build import external, line, listener, parameters
 from tests.core.imports.java_examples import RECORDED, REFUSED, RESULTS
 from tests.core.imports.sources import Import, activity, instance, task, variable
@@ -115,6 +119,35 @@ def test_the_limits(content, shown, reason):
 
     assert reason in refusal
     assert bool(refusal) == bool(reason)
+
+
+def repeat_text(count):
+    """Return a list with one text of 50 kB, and references to it. The class and the list have the first handles."""
+    return FIRST_LIST + b"t\xc3\x50" + b"a" * 50_000 + b"q\x00~\x00\x02" * (count - 1) + b"x"
+
+
+def hold(content, name="value"):
+    details = serialized(None, None)["valueInfo"]
+    return variable(name, b64encode(content).decode(), "a", type="Object", valueInfo=details)
+
+
+@pytest.mark.parametrize(("counts", "is_refused"), [((10,), False), ((100_000,), True), ((10,) * 20, True)])
+def test_references_to_one_text_count_with_its_length(counts, is_refused):
+    document = instance("a", variables=[hold(repeat_text(count), f"v{it}") for it, count in enumerate(counts)])
+    read = msgspec.json.decode(json.dumps(document), type=Instance)
+
+    convert_variables(read)
+
+    assert ("beyond 8 MB as JSON" in read.variables[-1].refusal) is is_refused
+
+
+def test_a_long_array_is_refused_before_its_items_are_made():
+    count = 4_000_000
+    array = b"\xac\xed\x00\x05ur\x00\x02[ZW\x8f 9\x14\xb8]\xe2\x02\x00\x00xp" + count.to_bytes(4) + bytes(count)
+    read = read_stream(array)
+
+    with pytest.raises(NotConvertible, match="more than 200,000 values"):
+        open_collection(read)
 
 
 def test_damaged_bytes_raise_no_error():
