@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from flowplane_engine.core.commands.controls import change_controls
+from flowplane_engine.core.commands.start_timers import continue_cycles
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.records.events import ResourceDeleted, TimerStarted, WaitEnded
@@ -56,7 +57,8 @@ def _plan_deletion(state: State, catcher: EventCatcher, key: int) -> tuple[int, 
     if not previous:
         return 0, []
     context = Context({}, state.now, state.cluster_variables.platform, state.controls.time_zone)
-    return previous, _plan_return(catcher, state.processes[previous], context)
+    process = state.processes[previous]
+    return previous, continue_cycles(state, process, _plan_return(catcher, process, context))
 
 
 def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format: int) -> None:

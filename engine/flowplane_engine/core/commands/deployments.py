@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import astuple, replace
 
+from flowplane_engine.core.commands.start_timers import continue_cycles
 from flowplane_engine.core.flow.bindings import (
     find_imported_key,
     has_bound_calls,
@@ -119,7 +120,7 @@ class Deployments:
         last_key = self._state.last_key
         for name, model in plan.changed:
             if isinstance(model, Process):
-                self._install(name, model, plan.waits[model.id])
+                self._install(name, model, continue_cycles(self._state, model, plan.waits[model.id]))
             else:
                 self._install_resource(name, model, {})
         return [self._describe(name, model, last_key) for name, model in read]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from flowplane_engine.languages.bpmn.cron import is_cron, is_hourly, next_occurrence
+from flowplane_engine.languages.bpmn.cron import CycleEnded, is_cron, is_hourly, next_occurrence
 from flowplane_engine.languages.bpmn.fixed_cycles import find_occurrence, is_fixed, read_fixed
 from flowplane_engine.languages.bpmn.times import attach_zone, has_local_time, read_cycle, split_zone
 from flowplane_engine.languages.feel import due_time
@@ -38,15 +38,31 @@ def move_to_zone(interval: str, due: int, zone: str, now: int, text: str) -> tup
     if max(length, due - now) <= _HOUR_MS:
         # It is frequent and under way, and would only pause or lose repetitions.
         return attach_zone(zone, cycle), due
-    # A person may have moved this time, or an import may have brought it from the source's zone.
-    is_regular = find_occurrence(cycle, due - 1, former).due == due
+    is_regular = _is_occurrence(cycle, due, former)
     moved = due
     if _is_from_text(start, text, former):
-        cycle = split_zone(read_cycle(text, start - _MAX_SHIFT_MS, is_camunda7=True, zone=zone).interval)[1]
+        # Months that are added in another zone can drift by days, but by less than half an interval.
+        earlier = start - max(_MAX_SHIFT_MS, length // 2)
+        cycle = split_zone(read_cycle(text, earlier, is_camunda7=True, zone=zone).interval)[1]
         if has_local_time(text):
             moved = from_local(to_local(due, former), zone)
-    # Summer time may shift the occurrence, but by less than half its interval.
-    return attach_zone(zone, cycle), find_occurrence(cycle, moved - length // 2, zone).due if is_regular else due
+    if is_regular:
+        # Summer time may shift the occurrence, but by less than half its interval.
+        return attach_zone(zone, cycle), find_occurrence(cycle, moved - length // 2, zone).due
+    return attach_zone(zone, cycle), _move_irregular(due, moved, is_due_in_zone=_is_occurrence(cycle, due, zone))
+
+
+def _is_occurrence(cycle: str, time: int, zone: str) -> bool:
+    return find_occurrence(cycle, time - 1, zone).due == time
+
+
+def _move_irregular(due: int, moved: int, *, is_due_in_zone: bool) -> int:
+    """Return the place of a time that is no occurrence in the former zone. `moved` has its local time in the new one.
+
+    An import has brought it from the new zone, or else a person or a retry has postponed it. It then stands for an
+    earlier local time, which must not come again.
+    """
+    return due if is_due_in_zone else max(due, moved)
 
 
 def _is_from_text(start: int, text: str, zone: str) -> bool:
@@ -61,7 +77,13 @@ def _move_cron(text: str, due: int, former: str, zone: str, now: int) -> int:
         # It runs all day, and would only pause.
         return due
     local = to_local(due, former)
-    if next_occurrence(text, local - 1) != local:
-        # A person has moved this time, or an import has brought it from the source's zone.
-        return due
-    return from_local(local, zone)
+    moved = from_local(local, zone)
+    if _matches(text, local):
+        return moved
+    return _move_irregular(due, moved, is_due_in_zone=_matches(text, to_local(due, zone)))
+
+
+def _matches(cron: str, local: int) -> bool:
+    with suppress(CycleEnded):
+        return next_occurrence(cron, local - 1) == local
+    return False

@@ -6,6 +6,7 @@ In 2027, Berlin's clocks go from 2:00 to 3:00 on 28 March, and from 3:00 back to
 from datetime import UTC, datetime
 
 import pytest
+from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.records.events import TimerRepeated
 from flowplane_engine.core.records.requests import Controls
@@ -137,6 +138,55 @@ def test_each_day_has_one_run_across_a_change(text, build, former, zone, expecte
     scenario.restore_from_snapshot()
 
     assert f"{first} {fire(scenario, 2)}" == expected
+
+
+@pytest.mark.parametrize("text", [DAILY, "R/2027-01-01T09:00:00/P1D"])
+@pytest.mark.parametrize("is_deleted", [False, True])
+@pytest.mark.parametrize(
+    ("zone", "now", "expected"),
+    [(NEW_YORK, "01-15T10:00", "01-16T14:00 01-17T14:00"), (BERLIN, "01-15T08:30", "01-15T09:00 01-16T08:00")],
+)
+def test_each_day_has_one_run_if_the_latest_version_changes_after_the_zone(text, is_deleted, zone, now, expected):
+    scenario = begin(starting, text, "")
+    scenario.wait((at(now) - scenario.engine.state.now) / 1000)
+    choose(scenario, zone)
+
+    (second,) = scenario.deploy(model(chain(node("startEvent", "start", timer(text)), external("run"), external("b"))))
+    if is_deleted:
+        scenario.do(scenario.engine.delete_resource, second.model.key)
+
+    assert fire(scenario, 2) == expected
+
+
+def test_a_version_with_another_cycle_begins_anew():
+    scenario = begin(starting, DAILY, BERLIN)
+
+    scenario.deploy(starting("0 0 12 * * ?"))
+
+    assert fire(scenario, 1) == "01-15T11:00"
+
+
+@pytest.mark.parametrize("text", [DAILY, "R/2027-01-01T09:00:00/P1D"])
+def test_a_postponed_run_does_not_come_again_in_the_west(text):
+    scenario = begin(reminding, text, BERLIN)
+    (waiting,) = list_timers(scenario)
+    scenario.do(scenario.engine.move_timers, TimerMove([waiting.key], by_ms=300_000))
+
+    choose(scenario, NEW_YORK)
+
+    assert fire(scenario, 2) == "01-15T08:05 01-16T14:00"
+
+
+@pytest.mark.parametrize(
+    ("build", "expected"), [(starting, "01-29T00:00 03-01T00:00"), (reminding, "02-01T00:00 03-01T00:00")]
+)
+def test_a_monthly_cycle_that_drifts_in_the_new_zone_loses_no_month(build, expected):
+    """In New York, this cycle began on 31 December, and has been due on the 28th at 19:00 since February."""
+    scenario = begin(build, "R/2026-01-01T00:00:00Z/P1M", "")
+
+    choose(scenario, NEW_YORK)
+
+    assert fire(scenario, 2) == expected
 
 
 def test_a_run_whose_local_time_has_passed_in_the_new_zone_is_not_lost():
