@@ -18,6 +18,7 @@ _JAVA_FORMAT = "application/x-java-serialized-object"
 _CLASS = re.compile(rb"(?=r\x00(.)([\w$.;\[\x80-\xff]+))", re.DOTALL)
 _JDK_CLASS = re.compile(rb"(\[+L)?java\.(util|lang|math|time)\.|\[+[A-Z]$")
 _COLLECTION = re.compile(r"java\.util\..*(List|Map|Set|Vector|Hashtable)|\[+Ljava\.lang\.Object;")
+_LIST_OR_MAP = re.compile(rb"java\.util\.\w*(List|Map)")
 # Each list with its filter for several instances, and its member in a document.
 _LISTS = (
     ("variable-instance", "processInstanceIdIn", "variables"),
@@ -177,11 +178,20 @@ def _walk_sorted(activity: Json) -> Iterator[Json]:
         yield from _walk_sorted(child)
 
 
+def needs_item_classes(variable: Json) -> bool:
+    """Return whether JSON alone would change a variable. Only lists and maps of texts name no further class."""
+    return "deserialized" in variable and not all(map(_LIST_OR_MAP.fullmatch, _list_classes(variable)))
+
+
 def _is_plain_collection(variable: Json) -> bool:
     """Return whether a variable is a Java-serialized collection without any of the application's own classes."""
     details = variable["valueInfo"] or {}
     if details.get("serializationDataFormat") != _JAVA_FORMAT or not variable["value"]:
         return False
+    is_collection = _COLLECTION.match(details.get("objectTypeName") or "")
+    return bool(is_collection) and all(map(_JDK_CLASS.match, _list_classes(variable)))
+
+
+def _list_classes(variable: Json) -> Iterator[bytes]:
     found = _CLASS.findall(b64decode(variable["value"]))
-    names = (text[: ord(length)] for length, text in found if 0 < ord(length) <= len(text))
-    return bool(_COLLECTION.match(details.get("objectTypeName") or "")) and all(map(_JDK_CLASS.match, names))
+    return (text[: ord(length)] for length, text in found if 0 < ord(length) <= len(text))

@@ -8,11 +8,11 @@ from collections.abc import Callable, Container, Iterator
 from functools import lru_cache
 
 from flowplane_client.imports.application import Application
-from flowplane_client.imports.documents import INSTANCES_AT_ONCE, DocumentReader, walk_called
+from flowplane_client.imports.documents import INSTANCES_AT_ONCE, DocumentReader, needs_item_classes, walk_called
 from flowplane_client.imports.models import Models
 from flowplane_client.imports.report import Report
 from flowplane_client.imports.source import Json, split_into
-from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target
+from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target, is_engine_outdated
 
 _MAX_DOCUMENT_BYTES = 8 * 2**20
 # Even a busy cluster stages this much within a request's time.
@@ -90,6 +90,13 @@ class InstanceSender:
                 )
             if not self._application.is_of_tenant(instance):
                 return f"The instance {instance['id']} has another tenant id than the imported definitions."
+            if is_engine_outdated(self._target.progress) and (
+                names := [it["name"] for it in instance["variables"] if needs_item_classes(it)]
+            ):
+                return (
+                    f"An engine before 1.10.0 would lose the classes in the variable {names[0]!r}, "
+                    "so an expression could get another result. Upgrade the cluster first."
+                )
         return ""
 
     def _list_files(self, document: Json) -> dict[str, Json]:

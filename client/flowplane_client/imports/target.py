@@ -15,6 +15,11 @@ MAX_CONTENT_BYTES = 10 * 2**20
 _ATTEMPTS = 4
 
 
+def is_engine_outdated(progress: Json) -> bool:
+    """Return whether an import's progress is from an engine before 1.10.0, which knows no zones and no Java classes."""
+    return "time_zone" not in progress
+
+
 class Target:
     """A cluster. `progress` is its import as the last step has left it."""
 

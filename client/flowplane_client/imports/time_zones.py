@@ -9,6 +9,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from flowplane_client.imports.report import Importance, Report
 from flowplane_client.imports.source import Json
+from flowplane_client.imports.target import is_engine_outdated
 
 _EFFECT = "Cron expressions, days and times without an offset would mean other times than in the source."
 
@@ -28,9 +29,8 @@ def check_time_zone(times: Iterable[str], progress: Json, report: Report) -> Non
         return
     finding = f"The source has the offset {max(others):%z} on {max(others):%Y-%m-%d}"
     advice = "Choose the zone of the source's JVM, as in `flowctl time-zone CLUSTER Europe/Berlin`."
-    if "time_zone" not in progress:
-        message = f"{finding}, but an engine before 1.10.0 has only UTC. {_EFFECT} Upgrade it first."
-        report.warn(message, "Time zone", Importance.DECISIVE)
+    if is_engine_outdated(progress):
+        report.problems.append(f"{finding}, but an engine before 1.10.0 has only UTC. {_EFFECT} Upgrade it first.")
     elif chosen:
         message = f"{finding}, unlike the cluster's zone {chosen}. {_EFFECT} {advice}"
         report.warn(message, "Time zone", Importance.DECISIVE)
