@@ -22,6 +22,19 @@ def find_missing_output(script: str, output: str) -> str | None:
     return None
 
 
+def is_shortened_from(shown: object, actual: object) -> bool:
+    """Return whether the shown JSON is the actual one, less some fields and items. `…` in a string is any text."""
+    match shown, actual:
+        case dict(), dict():
+            return all(name in actual and is_shortened_from(value, actual[name]) for name, value in shown.items())
+        case [_, *_], list():
+            rest = iter(actual)
+            return all(any(is_shortened_from(item, candidate) for candidate in rest) for item in shown)
+        case str(), str():
+            return re.fullmatch(".*".join(map(re.escape, shown.split("…"))), actual) is not None
+    return shown == actual
+
+
 def run_commands(script: str, folder: Path, environment: Mapping[str, str]) -> str:
     """Run commands, which must print what their comments say, in that order. Return what they have printed."""
     result = subprocess.run(

@@ -1,0 +1,1 @@
+"""The examples in the operators’ guides, compared with the product."""
