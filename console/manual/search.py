@@ -45,6 +45,7 @@ _SECONDARY_WEIGHT = 0.6
 _SYNONYMS = {
     "2fa": "second factor",
     "activity": "audit",
+    "cap": "limit",
     "colleague": "member",
     "cost": "price",
     "deputy": "substitute",
@@ -52,12 +53,19 @@ _SYNONYMS = {
     "emails": "mail",
     "forgotten": "forgot",
     "gdpr": "erasure",
+    "llm": "chat model",
     "login": "sign in",
+    "max": "limit",
+    "maximum": "limit",
     "mfa": "second factor",
     "platform": "flowplane",
+    "reassign": "hand over",
+    "rejected": "refused",
+    "rollback": "roll back",
     "spending": "budget",
     "sso": "company sign in",
     "vacation": "holiday",
+    "vm": "server",
 }
 # No page contains these characters, so they can mark the matches until the excerpt is escaped.
 _MATCH_START = "\x02"
