@@ -45,7 +45,9 @@ class ConfirmAddress(ConfirmEmailView):
         stage = LoginStageController.enter(self.request, EmailVerificationStage.key)
         if stage is None or stage.login.user != self.object.email_address.user:
             return False
-        return bool(stage.login.signup) and not (stage.login.redirect_url or get_next_redirect_url(self.request))
+        # A visitor of the bare address signs up with that as the destination, which is no choice of a page.
+        destination = stage.login.redirect_url or get_next_redirect_url(self.request)
+        return bool(stage.login.signup) and destination in (None, "", reverse("console:home"))
 
 
 @require_GET

@@ -28,8 +28,9 @@ def sign_up(client, **fields):
     return link_in(deliver_all()[-1], "confirm-email")
 
 
-def test_one_button_confirms_the_address_and_creates_an_organization_with_a_cluster(client):
-    link = sign_up(client)
+@pytest.mark.parametrize("fields", [{}, {"next": "/"}], ids=["from the form", "from the bare address"])
+def test_one_button_confirms_the_address_and_creates_an_organization_with_a_cluster(client, fields):
+    link = sign_up(client, **fields)
     assert "Create cluster and run the sample" in text_of(client, link)
 
     response = client.post(link, FIRST_CLUSTER, follow=True)
