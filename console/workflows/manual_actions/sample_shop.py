@@ -14,7 +14,7 @@ from console.workflows.page import ViewPage, view_page
 from console.workflows.sample_order import find_first_order
 from provisioning import selectors
 from provisioning.domain.enums import Phase
-from provisioning.workflows.calls import Restarting
+from provisioning.errors import OutcomeUnknown, ViewUnreachable
 from tenants.roles import Permission
 
 
@@ -43,8 +43,11 @@ def _continue_pending(page: ViewPage) -> HttpResponse:
     if page.request.method == "GET" or cluster.phase is Phase.CREATING:
         return _show_progress(page)
     try:
+        # A healthy cluster's history may still be starting. Asking first keeps failed attempts out of the audit trail.
+        page.query("sample")
         target = _add(page)
-    except Restarting:
+    except ViewUnreachable, OutcomeUnknown:
+        # A repeat only adds what is missing of the sample.
         return _show_progress(page)
     except ControlPlaneError as error:
         messages.error(page.request, f"The sample was not added. {error.message}")

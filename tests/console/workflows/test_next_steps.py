@@ -8,6 +8,7 @@ from django.db.models import F
 
 from embedded.http_client import wait_for
 from provisioning import selectors
+from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.models import Cluster, Operation
 from tests.console.pages import page, text_of
 from tests.factories import unique
@@ -61,15 +62,29 @@ def test_a_search_finds_variables_beyond_the_first_page(browser, alice, orders, 
 
 @pytest.mark.product
 @pytest.mark.engine
-def test_the_wait_ends_on_the_samples_diagram(browser, alice, form_data, view_engine):
+@pytest.mark.parametrize("unanswered", ["GET", "POST"])
+def test_the_wait_ends_on_the_samples_diagram_also_after_a_lost_answer(
+    browser, alice, form_data, view_engine, monkeypatch, unanswered
+):
     session = browser(alice)
     url = session.confirm(page("cluster_new"), form_data | {"runs_sample": "on"}).url
     view_engine.serve(make_healthy(Cluster.objects.get(name="payments")))
+    request, lost = ViewClient.request, []
+
+    def lose_first_answer(client, method, target, **options):
+        response = request(client, method, target, **options)
+        if method == unanswered and "sample" in target and not lost:
+            lost.append(target)
+            raise NoResponse("The answer was lost.", was_sent=True)
+        return response
+
+    monkeypatch.setattr(ViewClient, "request", lose_first_answer)
 
     target = wait_for(
         lambda: session.post(url, headers={"HX-Request": "true"}).get("HX-Redirect"), seconds=60, what="The sample"
     )
 
     text = text_of(session, target)
+    assert lost
     assert "1 dot = 1 token" in text
     assert "Open order A-1007" in text
