@@ -165,6 +165,7 @@ def show_sizes(actor: Actor, form: BaseForm, return_to: str, resized: Any = None
     """Return the context for a form's questions about the size, if it has them.
 
     A reader who leaves to buy a larger plan comes back to the path `return_to`, with the size and the `kept` values.
+    So does one who follows a refusal's link to add a card or an address, which the checkout asks for in one flow.
     """
     widget = form.fields["plan_type"].widget if "plan_type" in form.fields else None
     if not (isinstance(widget, SizeWidget) and widget.sizes):
@@ -173,5 +174,8 @@ def show_sizes(actor: Actor, form: BaseForm, return_to: str, resized: Any = None
     chooser = build_chooser(form["plan_type"], widget.sizes, offers)
     values = {name: value for name, value in kept.items() if value}
     back = f"{return_to}?{urlencode({'size': chooser.size.slug, **values})}"
-    plans_url = reverse("console:plan", query={"organization": actor.organization, "next": back})
-    return {"size_offers": offers, "chooser": chooser, "plans_url": plans_url}
+    query = {"organization": str(actor.organization), "next": back}
+    plans_url = reverse("console:plan", query=query)
+    checkout_url = reverse("console:plan_change", query={"plan": offers.quota.plan, **query})
+    page_urls = {"plan": plans_url, "billing_payment": checkout_url, "billing_details": checkout_url}
+    return {"size_offers": offers, "chooser": chooser, "plans_url": plans_url, "page_urls": page_urls}

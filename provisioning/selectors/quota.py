@@ -30,12 +30,13 @@ _HAS_REACHED_REGION = Q(steps__attempts__gt=0)
 
 @dataclass(frozen=True, slots=True)
 class ClusterQuota:
-    """The clusters that count against the plan, the plan's limit, and those clusters' memory and disk."""
+    """The clusters that count against the plan, the plan's limit, those clusters' memory and disk, and its slug."""
 
     used: int
     limit: int
     memory: Capacity
     disk: Capacity
+    plan: str
 
     @property
     def is_reached(self) -> bool:
@@ -110,4 +111,5 @@ def measure_quota(organization_id: UUID, plan: PlanTerms) -> ClusterQuota:
         disk=Sum(select_claimed_disks(), default=0),
     )
     memory = Capacity("memory", used["memory"], plan.max_memory_mib)
-    return ClusterQuota(used["count"], plan.max_clusters, memory, Capacity("disk", used["disk"], plan.max_disk_mib))
+    disk = Capacity("disk", used["disk"], plan.max_disk_mib)
+    return ClusterQuota(used["count"], plan.max_clusters, memory, disk, plan.slug)

@@ -16,7 +16,7 @@ from provisioning.services import buying
 from tenants.models import AuditEvent, MailKind, OutgoingMail
 from tests.billing.rows import make_price_book
 from tests.conftest import WebClient
-from tests.console.pages import PASSWORD, text_of
+from tests.console.pages import PASSWORD, page, text_of
 from tests.factories import make_person, make_user
 
 pytestmark = pytest.mark.django_db
@@ -55,6 +55,11 @@ def leave_stripe(market, client, person, *, has_card):
     if has_card:
         market.bank.enter_card(str(person.organization.pk))
     return client.get((with_card if has_card else without_card).removeprefix(settings.PUBLIC_URL), follow=True)
+
+
+def preview_cluster(client, size):
+    values = client.get(f"/clusters/new?name=tills&size={size}").context["form"].read_values()
+    return client.post(page("cluster_preview"), {name: it for name, it in values.items() if it}).text
 
 
 def read_confirmations(market):
@@ -192,6 +197,28 @@ def test_a_card_for_the_present_plan_returns_to_the_origin_too(market, ada, brow
     assert poll["HX-Redirect"] == ORIGIN
     assert market.create(ada, "small")
     assert read_confirmations(market) == []
+
+
+@pytest.mark.parametrize("title", ["Payment", "Billing details"])
+def test_a_refusal_for_lack_of_a_card_leads_through_the_checkout_and_back_to_the_form(market, ada, browser, title):
+    client = browser(ada)
+    refusal = preview_cluster(client, "small")
+    press(client, text_of(client, find_link(refusal, title)), "Continue to card", **ADDRESS)
+    waiting = leave_stripe(market, client, ada, has_card=True)
+    market.collect()
+
+    poll = client.get(waiting.redirect_chain[-1][0], headers={"HX-Request": "true"})
+
+    assert poll["HX-Redirect"] == "/clusters/new?size=small&name=tills&stage=dev"
+
+
+def test_a_refusal_for_lack_of_memory_leads_to_the_plans_and_back_to_the_form(payer, browser):
+    Plan.objects.filter(pk="free").update(max_memory_mib=1)
+    client = browser(payer)
+
+    plans = text_of(client, find_link(preview_cluster(client, "small"), "Plan"))
+
+    assert find_link(plans, "Go back") == "/clusters/new?size=small&name=tills&stage=dev"
 
 
 def test_what_no_step_can_mend_is_said_before_any_step(market, ada, browser):
