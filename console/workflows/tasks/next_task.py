@@ -25,10 +25,14 @@ _NEXT_LISTS = {
     "unassigned": ("unassigned",),
 }
 _TOO_LONG = "This list is too long to find your next task in it. Narrow it down, or claim a task yourself."
+_ONLY_OTHERS = (
+    "No task in this list waits for you or one of your groups, and its first unassigned tasks are meant for other "
+    "people. Open one from the list to work on it anyway."
+)
 
 
 class _ListTooLong(Exception):
-    """Only a part of the list was searched, so a task may still wait in it."""
+    """Only a part of the list was searched, so a task may still wait in it. The argument tells the member so."""
 
 
 @require_POST
@@ -38,8 +42,8 @@ def task_next(page: ViewPage) -> HttpResponse:
     wanted = {"list": "mine"} | read_filter(page)
     try:
         found = _claim_next(page, wanted, "")
-    except _ListTooLong:
-        messages.warning(page.request, _TOO_LONG)
+    except _ListTooLong as notice:
+        messages.warning(page.request, str(notice))
         return redirect(link_origin(page, wanted))
     if found:
         return redirect(page.url("task", found["key"], **wanted))
@@ -52,8 +56,8 @@ def open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpRes
     wanted = {"list": "mine"} | origin
     try:
         found = _claim_next(page, wanted, str(completed))
-    except _ListTooLong:
-        messages.warning(page.request, f"Task completed. {_TOO_LONG}")
+    except _ListTooLong as notice:
+        messages.warning(page.request, f"Task completed. {notice}")
         return redirect(link_origin(page, origin))
     except ControlPlaneError:
         messages.success(page.request, "Task completed. The next one could not be looked up.")
@@ -88,7 +92,10 @@ def _list_own(page: ViewPage, wanted: dict[str, str]) -> Iterator[Json]:
     yield from _list_tasks(as_worker, wanted | {"list": last}, columns)
     if Permission.TASKS_MANAGE in page.actor.permissions:
         unassigned = _list_tasks(page, wanted | {"list": "unassigned"}, columns)
-        yield from (it for it in unassigned if not it["candidate_groups"] and not it["candidate_users"])
+        try:
+            yield from (it for it in unassigned if not it["candidate_groups"] and not it["candidate_users"])
+        except _ListTooLong:
+            raise _ListTooLong(_ONLY_OTHERS) from None
 
 
 def _list_tasks(page: ViewPage, wanted: dict[str, str], columns: list[str], *, is_last: bool = True) -> Iterator[Json]:
@@ -97,12 +104,12 @@ def _list_tasks(page: ViewPage, wanted: dict[str, str], columns: list[str], *, i
     for _ in range(_MAX_PAGES):
         listed = query_tasks(page, wanted, columns, cursor=cursor)
         if "notice" in listed:
-            raise _ListTooLong
+            raise _ListTooLong(_TOO_LONG)
         yield from listed["items"]
         if not (cursor := listed["next_cursor"]):
             return
     if is_last:
-        raise _ListTooLong
+        raise _ListTooLong(_TOO_LONG)
 
 
 def _claim(page: ViewPage, listed: Json) -> bool:

@@ -5,12 +5,14 @@ import re
 from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from functools import partial
 
 import pytest
 from allauth.account.models import EmailAddress
 from django.db.models import F
 from django.db.models.functions import Now
 
+from console.workflows.tasks import next_task
 from embedded.http_client import wait_for
 from provisioning.models import Cluster, TaskSubscription
 from provisioning.workflows import task_counters, task_mails
@@ -317,6 +319,18 @@ def test_a_managers_next_task_is_never_another_teams(browser, alice, tasks, sale
     opened = [session.post(f"{tasks}/{it}{origin}", {"open_next": ""}).url for it in ("next", own, nobodys)]
 
     assert opened == [f"{tasks}/{own}{origin}", f"{tasks}/{nobodys}{origin}", tasks + origin]
+
+
+def test_a_manager_is_told_that_a_long_list_is_another_teams(browser, alice, tasks, sales, view_engine, monkeypatch):
+    name = unique("Managed")
+    for _ in range(2):
+        view_engine.add_task(name, groups=[sales.name])
+    monkeypatch.setattr(next_task, "_MAX_PAGES", 1)
+    monkeypatch.setattr(next_task, "query_tasks", partial(next_task.query_tasks, limit=1))
+
+    text = browser(alice).post(f"{tasks}/next?list=all&search={name}", follow=True).text
+
+    assert "its first unassigned tasks are meant for other people" in text
 
 
 def test_a_postponed_task_leaves_the_list_and_is_not_served(browser, cluster, tasks, sales, workers, view_engine):
