@@ -38,6 +38,13 @@ def wait_for_words(user, url, wanted):
     return wait_for(lambda: text if wanted in (text := words(user, url)) else None, seconds=60, what=wanted)
 
 
+def test_an_empty_list_of_open_instances_offers_those_that_have_ended(browser, alice, view, process):
+    user, listed = browser(alice), f"{view}/instances?process={process}"
+
+    assert f'href="?process={process}&amp;state=all">Include those that have ended' in text_of(user, listed)
+    assert "Include those that have ended" not in text_of(user, f"{listed}&state=all")
+
+
 def test_an_order_is_found_by_what_people_recall(browser, alice, view, view_engine, process):
     user, key = browser(alice), view_engine.start(process, orderId="A-1", customer={"city": "<b>Bonn"})
     listed, link = f"{view}/processes/{process}", f"/instances/{key}"
