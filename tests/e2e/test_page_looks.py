@@ -138,3 +138,23 @@ def test_a_page_in_another_time_zone_is_loaded_once_more(tab, is_cookie_lost, wr
     expect(tab.get_by_role("heading")).to_have_text("Load 2", timeout=30_000)
     tab.wait_for_load_state("networkidle")
     assert zones == ["Europe/Berlin", written]
+
+
+def test_the_caption_of_a_stacked_table_keeps_its_line_on_a_phone(tab):
+    show(tab, '<table class="stack"><caption>The first 10 of 19</caption><tr><td>A-1003</td></tr></table>')
+    tab.set_viewport_size({"width": 390, "height": 844})
+
+    assert tab.locator("caption").evaluate(COUNT_LINES) == 1
+
+
+def test_an_actions_dialog_closes_its_menu_and_returns_the_focus_to_it(tab):
+    tab.route("**/view/pause-process", lambda route: route.fulfill(body="<h1>Pause?</h1>", content_type="text/html"))
+    menu = '<details class="menu"><summary>More</summary><div><a href="/view/pause-process">Pause</a></div></details>'
+    show(tab, f'{menu}<script src="/static/console/action-dialogs.js"></script>')
+    tab.get_by_text("More").click()
+    tab.get_by_role("link", name="Pause").click()
+
+    tab.get_by_role("button", name="Close").click()
+
+    expect(tab.locator(".menu[open]")).to_have_count(0)
+    expect(tab.get_by_text("More")).to_be_focused()

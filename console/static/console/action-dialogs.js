@@ -81,6 +81,11 @@
       location.reload();
     });
 
+    // The dialog returns the focus to where it was, which must not be inside a closed menu.
+    for (const menu of document.querySelectorAll(".menu[open]")) {
+      menu.open = false;
+      menu.querySelector("summary").focus();
+    }
     fill(firstHtml);
     dialog.append(closer, note, content);
     // Ahead of the page, its labels and lists of suggestions find their own elements if the page has the same ids.
