@@ -1,6 +1,7 @@
 // Runs one script with the names that Camunda 7 gives it. Add here what else your scripts need.
 import vm from "node:vm";
 import { COLLECTION_CLASSES } from "./collections.mjs";
+import { runSupported, Unsupported } from "./unsupported.mjs";
 import { JsonNode } from "./variables.mjs";
 
 export class BpmnError extends Error {
@@ -26,7 +27,7 @@ const STRING_METHODS = new vm.Script(`
 `);
 
 function findClass(name) {
-  if (!Object.hasOwn(CLASSES, name)) throw new TypeError(`The script worker has no class ${name}.`);
+  if (!Object.hasOwn(CLASSES, name)) throw new Unsupported(`The script worker has no class ${name}.`);
   return CLASSES[name];
 }
 
@@ -45,6 +46,7 @@ function makeExecution(task, variables) {
     hasVariable: (name) => variables.has(name),
     getVariable: (name) => variables.get(name),
     setVariable: (name, value) => variables.set(name, value),
+    removeVariable: (name) => variables.remove(name),
   };
   const properties = {
     id: task.executionId,
@@ -59,12 +61,11 @@ function makeExecution(task, variables) {
     execution[`get${name[0].toUpperCase()}${name.slice(1)}`] = () => value;
   }
   // A script must not go on with `undefined` where Camunda 7 has a value.
-  return new Proxy(execution, {
-    get(target, name) {
-      if (name in target) return target[name];
-      throw new TypeError(`The script worker has no execution.${String(name)}.`);
-    },
-  });
+  function findMember(_, name) {
+    if (name in execution) return execution[name];
+    throw new Unsupported(`The script worker has no execution.${String(name)}.`);
+  }
+  return new Proxy(execution, { get: findMember, has: (_, name) => findMember(_, name) !== undefined });
 }
 
 export function runScript(task, variables, timeout) {
@@ -83,15 +84,16 @@ export function runScript(task, variables, timeout) {
     org: makePackage("org"),
   });
   // As in Camunda 7, an assignment changes only the script's own name, and not the process variable.
+  // And that name keeps its value after `execution.setVariable`.
   const assigned = new Map();
   for (const name of variables.names.filter((each) => each !== "execution")) {
     // This leaves out a variable with a constant's name, such as NaN, where Object.defineProperty would throw.
     Reflect.defineProperty(context, name, {
       configurable: true,
-      get: () => (assigned.has(name) ? assigned.get(name) : variables.get(name)),
+      get: () => (assigned.has(name) ? assigned.get(name) : variables.getFetched(name)),
       set: (value) => assigned.set(name, value),
     });
   }
-  const result = vm.runInContext(script, context, { filename: task.activityId, timeout });
+  const result = runSupported(() => vm.runInContext(script, context, { filename: task.activityId, timeout }));
   if (resultVariable) variables.set(resultVariable, result);
 }

@@ -2,6 +2,7 @@
 import { types } from "node:util";
 import { Variables } from "camunda-external-task-client-js";
 import { classNames, JavaList, JavaSet, parseCollection } from "./collections.mjs";
+import { Unsupported } from "./unsupported.mjs";
 
 // The common methods of Spin, in which Camunda 7 gives a Json variable to a script.
 export class JsonNode {
@@ -39,7 +40,7 @@ export class JsonNode {
 function writeJson(value) {
   return JSON.stringify(value ?? null, (_, part) => {
     if (typeof part === "number" && !(Math.abs(part) <= Number.MAX_SAFE_INTEGER)) {
-      throw new RangeError(`The number ${part} is not exact in JavaScript.`);
+      throw new Unsupported(`The number ${part} is not exact in JavaScript.`);
     }
     if (typeof part === "function" || types.isMap(part) || types.isSet(part) || types.isPromise(part)) {
       throw new TypeError("A variable cannot hold a function, a Map, a Set or a Promise.");
@@ -60,37 +61,41 @@ function nameClass(value) {
 
 export class TaskVariables {
   #fetched;
-  #values = new Map();
-  // A script can change a list or an object in place, so its JSON is compared afterwards.
-  #jsonWhenRead = new Map();
+  // A script can change a list or an object in place, so each is kept with the JSON that it had when it was read.
+  #readValues = new Map();
+  #setValues = new Map();
 
   constructor(fetched) {
     this.#fetched = new Map(Object.entries(fetched));
     this.names = [...this.#fetched.keys()];
   }
 
-  has(name) { return this.#values.has(name) || this.#fetched.has(name); }
+  has(name) { return this.#setValues.has(name) || this.#fetched.has(name); }
+  get(name) { return this.#setValues.has(name) ? this.#setValues.get(name) : this.getFetched(name); }
+  set(name, value) { this.#setValues.set(name, value ?? null); }
 
-  get(name) {
-    if (!this.#values.has(name) && this.#fetched.has(name)) {
+  getFetched(name) {
+    if (!this.#fetched.has(name)) return null;
+    if (!this.#readValues.has(name)) {
       const value = this.#read(this.#fetched.get(name));
-      this.#jsonWhenRead.set(name, writeJson(value));
-      this.#values.set(name, value);
+      this.#readValues.set(name, { value, json: writeJson(value) });
     }
-    return this.#values.get(name) ?? null;
+    return this.#readValues.get(name).value;
   }
 
-  set(name, value) {
-    this.#values.set(name, value ?? null);
-    this.#jsonWhenRead.delete(name);
+  remove(name) {
+    if (this.#fetched.has(name)) {
+      throw new Unsupported(`A cluster cannot remove the variable ${name}. Let the script set it to null.`);
+    }
+    this.#setValues.delete(name);
   }
 
   listChanges() {
     const changes = new Variables();
-    for (const [name, value] of this.#values) {
-      const json = writeJson(value);
-      if (json !== this.#jsonWhenRead.get(name)) this.#write(changes, name, value, json);
+    for (const [name, { value, json }] of this.#readValues) {
+      if (!this.#setValues.has(name) && writeJson(value) !== json) this.#write(changes, name, value);
     }
+    for (const [name, value] of this.#setValues) this.#write(changes, name, value);
     return changes;
   }
 
@@ -101,7 +106,8 @@ export class TaskVariables {
     return type === "Object" ? parseCollection(value, valueInfo.objectTypeName) : value;
   }
 
-  #write(changes, name, value, json) {
+  #write(changes, name, value) {
+    const json = writeJson(value);
     const formerType = this.#fetched.get(name)?.type;
     if (fitsNumber(value, formerType)) {
       changes.setTyped(name, { type: formerType, value });

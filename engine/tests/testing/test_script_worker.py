@@ -112,6 +112,15 @@ def test_a_script_throws_a_bpmn_error(api):
         ("execution.tenantId", "no execution.tenantId"),
         ('String(execution.getVariable("huge"))', "not exact"),
         ("String(huge)", "not exact"),
+        ('execution.removeVariable("usual")', "cannot remove the variable usual"),
+        ('"removeVariableLocal" in execution', "no execution.removeVariableLocal"),
+        ('try { execution.removeVariable("usual") } catch (error) {}', "cannot remove the variable usual"),
+        ("try { new java.util.Date() } catch (error) {}", "no class java.util.Date"),
+        ("try { huge } catch (error) {}", "not exact"),
+        (
+            'try { execution.tenantId } catch (error) { throw new org.camunda.bpm.engine.delegate.BpmnError("NO") }',
+            "no execution.tenantId",
+        ),
         ("0 / 0", "NaN"),
         ("new Set([1])", "cannot hold"),
         (r'execution.setVariable("a\0", 1)', "U+0000"),
@@ -125,6 +134,9 @@ def test_a_script_that_fails_gets_an_incident_and_sets_nothing(api, script, mess
 
 # Each is the body of a function. Its result and its changes of the variables are compared.
 SAME_SCRIPTS = [
+    'execution.setVariable("usual", 9); return [usual, execution.getVariable("usual")]',
+    'execution.setVariable("names", "none"); names.add("c"); return [names, execution.getVariable("names")]',
+    'try { JSON.parse("{") } catch (error) { return ["caught"] }',
     'return [order.get("role"), order.get("other"), order.get("toString"), order.get("items").get(0).get("id")]',
     'return [order["role"], order.role, names[1], names.length]',
     'return [order.size(), order.isEmpty(), order.containsKey("no"), order.containsValue("clerk"), order]',
@@ -182,6 +194,17 @@ def list_values(api, script):
 def test_a_script_has_the_same_result_as_in_camunda_7_and_no_warning(api, theirs, script):
     assert list_values(api, script) == list_values(theirs, script)
     assert script_needs.list_needs(script) == []
+
+
+def test_a_script_removes_a_variable_that_its_task_does_not_have_as_in_camunda_7(api, theirs):
+    script = """
+        execution.removeVariable("missing");
+        execution.setVariable("draft", 1);
+        execution.removeVariable("draft");
+        return [execution.hasVariable("draft"), execution.getVariable("draft")];
+    """
+
+    assert list_values(api, script) == list_values(theirs, script) == ("review", {"result": "false|null"})
 
 
 def test_a_string_has_the_methods_of_java_that_nashorn_gave_it(api):

@@ -16,7 +16,7 @@ def _split(text: str) -> frozenset[str]:
 
 
 EXECUTION: Final = _split("""
-    getVariable hasVariable setVariable
+    getVariable hasVariable setVariable removeVariable
     id getId processInstanceId getProcessInstanceId processDefinitionId getProcessDefinitionId
     businessKey getBusinessKey processBusinessKey getProcessBusinessKey currentActivityId getCurrentActivityId
 """)
@@ -76,6 +76,11 @@ _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 # A function, a class, a variable or a property that the script defines.
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
 _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
+
+
+def removes_variable(script: str) -> bool:
+    """Return whether it uses `execution.removeVariable`, which the worker has only for a variable that is missing."""
+    return "removeVariable" in _EXECUTION_MEMBER.findall(_NO_CODE.sub(_keep_code, script))
 
 
 def list_needs(script: str) -> list[str]:
