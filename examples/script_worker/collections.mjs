@@ -1,6 +1,7 @@
 // The common methods of Java's lists, sets and maps, as which Camunda 7 gives collections to a script.
 // Each is still an array or an object, so `list[0]` and `map.key` work, and so does JSON.stringify.
 import { types } from "node:util";
+import { classNames, inheritClasses, listArguments, recordClasses } from "./classes.mjs";
 
 function isObject(value) {
   return value !== null && typeof value === "object";
@@ -64,6 +65,7 @@ class JavaCollection extends Array {
 
   addAll(...values) {
     const formerLength = this.length;
+    inheritClasses(this, values.at(-1));
     const items = [...values.pop()];
     if (values.length) this.splice(checkIndex(values[0], this.length + 1), 0, ...items);
     else for (const item of items) this.add(item);
@@ -104,7 +106,7 @@ export class JavaList extends JavaCollection {
 
   subList(start, end) {
     checkIndex(start, checkIndex(end, this.length + 1) + 1);
-    return copyView(JavaList, this.slice(start, end));
+    return copyView(JavaList, this.slice(start, end), readArguments(this).at(-1));
   }
 }
 
@@ -113,8 +115,14 @@ export class JavaSet extends JavaCollection {
 }
 
 // In Java, a change of such a view changes its collection. A copy must refuse what it would lose.
-function copyView(type, items) {
-  return Object.freeze(type.from(items));
+function copyView(type, items, itemClass) {
+  const view = Object.freeze(type.from(items));
+  if (itemClass) classNames.set(view, `java.util.${type === JavaSet ? "LinkedHashSet" : "ArrayList"}<${itemClass}>`);
+  return view;
+}
+
+function readArguments(collection) {
+  return listArguments(classNames.get(collection));
 }
 
 export class MapEntry {
@@ -143,13 +151,22 @@ export class JavaMap {
   size() { return Object.keys(this).length; }
   isEmpty() { return Object.keys(this).length === 0; }
   equals(other) { return areEqual(this, other); }
-  keySet() { return copyView(JavaSet, Object.keys(this)); }
-  values() { return copyView(JavaList, Object.values(this)); }
+  values() { return copyView(JavaList, Object.values(this), readArguments(this).at(-1)); }
   entrySet() { return copyView(JavaSet, Object.keys(this).map((key) => new MapEntry(this, key))); }
   forEach(visit) { for (const [key, value] of Object.entries(this)) visit(key, value); }
-  putAll(other) { for (const [key, value] of Object.entries(other)) writeEntry(this, key, value); }
   clear() { for (const key of Object.keys(this)) delete this[key]; }
   toString() { return `{${Object.entries(this).map(([key, value]) => `${key}=${value}`).join(", ")}}`; }
+
+  keySet() {
+    const [keyClass] = readArguments(this);
+    const areNumbers = /^java\.lang\.(Short|Integer|Long)$/.test(keyClass);
+    return copyView(JavaSet, Object.keys(this).map(areNumbers ? Number : String), keyClass);
+  }
+
+  putAll(other) {
+    inheritClasses(this, other);
+    for (const [key, value] of Object.entries(other)) writeEntry(this, key, value);
+  }
 
   put(key, value) {
     const former = readEntry(this, key);
@@ -171,16 +188,13 @@ export class JavaMap {
   }
 }
 
-// The Java class of each collection that a variable or a constructor has given.
-export const classNames = new WeakMap();
-
 export function parseCollection(json, className) {
   const parsed = JSON.parse(json, (_, part) => {
     if (!isObject(part)) return part;
     return Array.isArray(part) ? JavaList.from(part) : Object.setPrototypeOf(part, JavaMap.prototype);
   });
   if (Array.isArray(parsed) && /^java\.util\.\w*Set\b/.test(className)) Object.setPrototypeOf(parsed, JavaSet.prototype);
-  if (isObject(parsed)) classNames.set(parsed, className);
+  if (isObject(parsed)) recordClasses(parsed, className);
   return parsed;
 }
 
@@ -189,8 +203,8 @@ function defineClass(name, type) {
   // The argument is a collection to copy, or a capacity.
   function create(source) {
     const collection = new type();
-    if (isObject(source)) collection[type === JavaMap ? "putAll" : "addAll"](source);
     classNames.set(collection, className);
+    if (isObject(source)) collection[type === JavaMap ? "putAll" : "addAll"](source);
     return collection;
   }
   const isInstance = (value) => value instanceof type;

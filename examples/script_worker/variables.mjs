@@ -1,7 +1,8 @@
 // Converts between Camunda 7's typed variables and a script's values.
 import { types } from "node:util";
 import { Variables } from "camunda-external-task-client-js";
-import { classNames, JavaList, JavaSet, parseCollection } from "./collections.mjs";
+import { checkClasses, classNames, needsClass } from "./classes.mjs";
+import { JavaList, JavaSet, parseCollection } from "./collections.mjs";
 import { Unsupported } from "./unsupported.mjs";
 
 // The common methods of Spin, in which Camunda 7 gives a Json variable to a script.
@@ -103,7 +104,12 @@ export class TaskVariables {
     if (value === null) return null;
     if (type === "Date") return new Date(value);
     if (type === "Json") return new JsonNode(JSON.parse(value));
-    return type === "Object" ? parseCollection(value, valueInfo.objectTypeName) : value;
+    if (type !== "Object") return value;
+    const parsed = parseCollection(value, valueInfo.objectTypeName);
+    if (typeof parsed !== "object" && needsClass(valueInfo.objectTypeName)) {
+      throw new Unsupported(`The script worker has no class ${valueInfo.objectTypeName}.`);
+    }
+    return parsed;
   }
 
   #write(changes, name, value) {
@@ -119,6 +125,7 @@ export class TaskVariables {
       changes.setTyped(name, { type: "json", value: json });
     } else {
       const objectTypeName = classNames.get(value) ?? nameClass(value);
+      checkClasses(value, objectTypeName);
       changes.setTyped(name, { type: "object", value: json, valueInfo: { objectTypeName, serializationDataFormat: "application/json" } });
     }
   }

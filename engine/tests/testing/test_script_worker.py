@@ -18,11 +18,15 @@ from tests.waiting import wait_until
 pytestmark = pytest.mark.servers
 
 EXAMPLE = ROOT.parent / "examples/script_worker"
+LONGS = "java.util.ArrayList<java.lang.Long>"
 GIVEN = EACH_TYPE | {"huge": typed("Long", 2**53 + 1), "never": typed("Date", None)}
 GIVEN |= {
     "order": typed(
         "Object", '{"role":"clerk","no":null,"items":[{"id":1}]}', objectTypeName="java.util.LinkedHashMap", **AS_JSON
     ),
+    "ids": typed("Object", "[7,8]", objectTypeName=LONGS, **AS_JSON),
+    "byId": typed("Object", '{"7":[8]}', objectTypeName=f"java.util.HashMap<java.lang.Long,{LONGS}>", **AS_JSON),
+    "price": typed("Object", "1.5", objectTypeName="java.math.BigDecimal", **AS_JSON),
     "tags": typed("Object", '["x"]', objectTypeName="java.util.LinkedHashSet", **AS_JSON),
 }
 PATH = {"PATH": f"{BIN}:{os.environ['PATH']}"}
@@ -121,6 +125,9 @@ def test_a_script_throws_a_bpmn_error(api):
             'try { execution.tenantId } catch (error) { throw new org.camunda.bpm.engine.delegate.BpmnError("NO") }',
             "no execution.tenantId",
         ),
+        ("names.addAll(ids)", "would lose their class"),
+        ('var all = new java.util.HashMap(); all.put("ids", ids); all', "would lose its class"),
+        ("price", "no class java.math.BigDecimal"),
         ("0 / 0", "NaN"),
         ("new Set([1])", "cannot hold"),
         (r'execution.setVariable("a\0", 1)', "U+0000"),
@@ -205,6 +212,31 @@ def test_a_script_removes_a_variable_that_its_task_does_not_have_as_in_camunda_7
     """
 
     assert list_values(api, script) == list_values(theirs, script) == ("review", {"result": "false|null"})
+
+
+@pytest.mark.parametrize(
+    ("script", "condition"),
+    [
+        ("new java.util.ArrayList(ids)", "result.contains(seven)"),
+        ("var all = new java.util.HashSet(); all.addAll(ids); all", "result.contains(seven)"),
+        ("new java.util.ArrayList(ids.subList(0, 1))", "result.contains(seven)"),
+        ("new java.util.ArrayList(byId.keySet())", "result.contains(seven)"),
+        ("new java.util.HashMap(byId)", "result[7].contains(eight)"),
+        ("byId.values().iterator().next()", "result.contains(eight)"),
+    ],
+)
+def test_a_copy_keeps_its_longs_as_in_camunda_7(api, theirs, script, condition):
+    name = new_name()
+    settings = 'scriptFormat="JavaScript" camunda:resultVariable="result"'
+    work = step("scriptTask", "work", settings, f"<script>{escape(script)}</script>")
+    file = model(name, work, step("userTask", "review", f'camunda:assignee="is-${{{condition}}}"'))
+    for engine in (api, theirs):
+        engine.deploy(file)
+
+        instance = engine.start(name, "A-1", GIVEN | {"seven": typed("Long", 7), "eight": typed("Long", 8)})
+
+        wait_until(lambda: engine.get("task", processInstanceId=instance))  # noqa: B023 - called at once
+        assert [it["assignee"] for it in engine.get("task", processInstanceId=instance)] == ["is-true"]
 
 
 def test_a_string_has_the_methods_of_java_that_nashorn_gave_it(api):
