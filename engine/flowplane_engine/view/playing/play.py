@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables.instances import Incident, Job, MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 MAX_STEPS: Final = 20_000
 MAX_WRITTEN_MEGABYTES: Final = 16
+# Longer than any recorded instance has run, so that no job of a play times out.
+_LOCK_MS: Final = 100 * 365 * 24 * 3600 * 1000
 _WAITS: Final = (e.JobCreated, e.MessageSubscribed, e.SignalSubscribed, e.TimerStarted, e.IncidentRaised)
 
 # What is the same in each version of a model: a number for the way to an element instance, through its scopes and
@@ -151,6 +154,10 @@ class Play:
             case _:
                 raise AssertionError(answer.action)
         self._settle()
+
+    def give_to_agent(self, job: Job) -> None:
+        """Let the built-in agent take a job. It then outlasts the end of a tool, and keeps the conversation local."""
+        self.engine.activate_jobs(job.type, 1, _LOCK_MS, BUILT_IN_WORKER, [job.key])
 
     def set_variables(self, step: Step, variables: bytes, *, is_local: bool) -> None:
         """Write variables as a client does. Raises `CommandRejected`."""

@@ -107,6 +107,8 @@ class _Forecast:
         # How often the recorded instance has gone each way, minus how often this one has.
         self._ways = Counter(map(_name_way, script.steps))
         self._compared = 0
+        # Whether each step so far is the recorded one at the same position.
+        self._is_in_step = True
         self._fork: Prediction | None = None
         # The open timers that the recorded instance has had too. They fire when that one's did.
         self._same_timers: set[WaitPlace] = set()
@@ -250,11 +252,8 @@ class _Forecast:
         has_incident = any(isinstance(play.waits[place], Incident) for place in play.opened)
         if self._doubtful_step and (has_incident or any(map(_is_chosen, play.steps[self._compared :]))):
             raise self._doubt(_OTHER_INPUT, self._doubtful_step)
-        for step in play.steps[self._compared :]:
-            way = _name_way(step)
-            self._ways[way] -= 1
-            if self._ways[way] < 0 and self._fork is None:
-                self._fork = _describe_fork(step, is_new=True)
+        for position, step in enumerate(play.steps[self._compared :], self._compared):
+            self._compare_step(step, position)
         self._compared = len(play.steps)
         for place in play.opened:
             if isinstance(wait := play.waits[place], Incident) and place not in self._script.questions:
@@ -264,6 +263,19 @@ class _Forecast:
                 raise _Settled(Prediction("new_incident", *_name_place(element), message=wait.message[:1000]))
         for place in play.opened:
             self._compare_question(place, play.waits[place])
+
+    def _compare_step(self, step: Step, position: int) -> None:
+        """Note a fork if the recorded instance has gone this way less often, or has chosen otherwise at this moment."""
+        way = _name_way(step)
+        self._ways[way] -= 1
+        is_fork = self._ways[way] < 0
+        if self._is_in_step and position < len(self._script.steps):
+            recorded = self._script.steps[position]
+            self._is_in_step = way == _name_way(recorded)
+            # The recorded instance may have gone this way later, as it does out of a loop.
+            is_fork |= _is_other_choice(step, recorded)
+        if is_fork and self._fork is None:
+            self._fork = _describe_fork(step, is_new=True)
 
     def _compare_question(self, place: WaitPlace, wait: Wait) -> None:
         recorded = self._script.questions.get(place)
@@ -283,6 +295,8 @@ class _Forecast:
             if recorded.has_failed:
                 raise self._doubt(_OTHER_INPUT, element)
             self._doubtful_jobs.add(place)
+        if recorded.is_taken_by_agent and isinstance(wait, Job):
+            self.play.give_to_agent(wait)
         self._is_shifted |= recorded.opened_at != asked.opened_at
 
     def _find_waiting(self) -> Element | None:
@@ -311,6 +325,15 @@ def _is_chosen(step: Step) -> bool:
     element = step.element
     is_behind_choice = step.flow is not None and not step.flow.source.is_unconditional
     return is_behind_choice or element.has_conditions or bool(element.loop or element.ad_hoc)
+
+
+def _is_other_choice(step: Step, recorded: Step) -> bool:
+    """Return whether an element that takes only one flow has led to both steps, which are of different elements."""
+    if step.flow is None or recorded.flow is None or step.parent is None or recorded.parent is None:
+        return False
+    is_same_source = (step.parent.place, step.flow.source.id) == (recorded.parent.place, recorded.flow.source.id)
+    takes_one_flow = step.flow.source.is_exclusive and recorded.flow.source.is_exclusive
+    return is_same_source and takes_one_flow and step.element.id != recorded.element.id
 
 
 def _name_place(element: Element) -> tuple[str, str, str]:

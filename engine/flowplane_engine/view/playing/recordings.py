@@ -46,7 +46,8 @@ SELECT e.key, parent, s.definition, e.step - d.first_step, flows, e.state = 'com
 FROM elements e CROSS JOIN steps s ON s.id = e.step CROSS JOIN definitions d ON d.key = s.definition
 WHERE {_IN_TREE} LIMIT {MAX_RECORDED_STEPS + 1}"""
 _JOBS: Final = f"""
-SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code, message, denied_reason NOT NULL
+SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code, message, denied_reason NOT NULL,
+    worker
 FROM jobs WHERE {_IN_TREE} ORDER BY key"""
 _FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {_IN_TREE} AND outcome = 'failed'"
 _TASKS: Final = f"SELECT owner, ended FROM user_tasks WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"
@@ -98,6 +99,7 @@ class RecordedJob(NamedTuple):
     error_code: str | None
     message: str | None
     is_denied: bool
+    worker: str | None
 
 
 class RecordedIncident(NamedTuple):

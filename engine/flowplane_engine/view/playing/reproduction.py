@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from itertools import groupby
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -10,9 +10,10 @@ import msgspec
 
 from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult
 from flowplane_engine.core.records.causes import FROM_INPUT
-from flowplane_engine.core.records.events import Exit, VariablesCopied, VariablesSet
+from flowplane_engine.core.records.events import Exit, JobCreated, VariablesCopied, VariablesSet
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident, Job, Timer
+from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.feel.chance import CHANCE
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Element
     from flowplane_engine.view.playing.clues import Clue
     from flowplane_engine.view.playing.play import WaitPlace
-    from flowplane_engine.view.playing.recordings import RecordedStep, Recording
+    from flowplane_engine.view.playing.recordings import RecordedJob, RecordedStep, Recording
     from flowplane_engine.view.queries.step_details.variables import Write
 
 # The history names an element as the source of what came from outside, and also of what the model has made of that.
@@ -76,7 +77,7 @@ def write_script(engine: Engine, recording: Recording, known: OwnWrites, seed: i
                 script = attempt.run(clues, seed)
         except _WrongGuess as wrong:
             attempt.play.discard()
-            tried[wrong.guess].add(guesses[wrong.guess])
+            tried[wrong.guess].add(guesses.get(wrong.guess, 0))
             untried = set(range(_MAX_OWN_WRITES + 1)) - tried[wrong.guess]
             if not untried:
                 break
@@ -133,9 +134,20 @@ class _Attempt:
         self._used_guesses: dict[tuple[int, int], tuple[Element, ListenerEvent]] = {}
         self._last_write = 0
         self._worked: set[tuple[int, int]] = set()
+        # The jobs of each ad hoc subprocess that the play has yet to create.
+        self._coming_jobs: dict[int, deque[RecordedJob]] = defaultdict(deque)
+        self._agent_jobs: set[int] = set()
+        for job in recording.jobs:
+            if job.owner in elements and elements[job.owner].behavior is Behavior.AD_HOC:
+                self._coming_jobs[job.owner].append(job)
         for write in recording.writes:
-            if write.source > 0 and (names := self._list_names(write.scope, _read_names(write))):
+            if write.source <= 0:
+                continue
+            names = self._list_names(write.scope, _read_names(write))
+            # The worker of an ad hoc subprocess may replace the output collection.
+            if names or write.source in self._coming_jobs:
                 self._writes[write.source, write.written_at].append(write)
+            if names:
                 self._recorded_shapes[write.source, write.written_at].append((write.scope, names))
 
     def run(self, clues: list[Clue], seed: int) -> Script:
@@ -221,14 +233,17 @@ class _Attempt:
             is_subprocess = self._elements[event.key].behavior is Behavior.SCOPE
             source = ((is_subprocess and self._find_next(1)) or event).key
         variables = NO_VARIABLES
+        result = self._find_result(wait, clue) if isinstance(wait, Job) else NO_RESULT
+        if isinstance(wait, Job) and wait.kind is JobKind.AD_HOC_SUB_PROCESS and not (is_error or result.is_fulfilled):
+            variables = self._take_interim_result(source, clue.written_at)
         # If a listener has ended in the same millisecond as its element's work, that work is the likelier source.
-        if not clue.listener_event.is_of_task and not (clue.listener_event and (source, clue.time) in self._worked):
+        elif not clue.listener_event.is_of_task and not (clue.listener_event and (source, clue.time) in self._worked):
             variables = self._take_variables(source, clue.written_at, clue.listener_event)
         if not isinstance(wait, Job):
             return Answer(Action.TRIGGER, variables)
         if job is not None and is_error:
             return Answer(Action.THROW_ERROR, variables, job.error_code or "", job.message or "")
-        return Answer(Action.COMPLETE, variables, result=self._find_result(wait, clue))
+        return Answer(Action.COMPLETE, variables, result=result)
 
     def _find_result(self, job: Job, clue: Clue) -> JobResult:
         if job.kind is JobKind.TASK_LISTENER and clue.job is not None:
@@ -249,6 +264,17 @@ class _Attempt:
         children = (it for it in self._recording.steps if it.parent == clue.step.key)
         cancels = any(not child.is_completed and child.ended_at == clue.time for child in children)
         return JobResult(elements=activated, is_fulfilled=is_last and not activated, cancels_remaining=cancels)
+
+    def _take_interim_result(self, source: int, written_at: int) -> bytes:
+        """Return the variables of a job after which its ad hoc subprocess goes on, so that no output mapping runs."""
+        writes = self._writes.pop((source, written_at), [])
+        self._used_guesses.setdefault((source, written_at), (self._elements[source], ListenerEvent.UNSPECIFIED))
+        # The later writes collect the results of the elements that this job has activated.
+        following = self._find_next(0)
+        variables = self._join([it for it in writes if following is None or it.last_key < following.key])
+        if variables is None:
+            raise Unknown(_DIFFERS)
+        return variables
 
     def _take_variables(self, source: int, written_at: int, event: ListenerEvent) -> bytes:
         """Return what has come from outside among an element's writes of one time."""
@@ -286,7 +312,11 @@ class _Attempt:
             self._recorded_keys[step.key] = recorded.key
             self._played_keys[recorded.key] = step.key
         for event in play.events:
-            if isinstance(event, VariablesSet | VariablesCopied) and event.source in self._recorded_keys:
+            if isinstance(event, JobCreated):
+                coming = self._coming_jobs.get(self._recorded_keys.get(event.owner_key, 0))
+                if coming and coming.popleft().worker == BUILT_IN_WORKER:
+                    self._agent_jobs.add(event.key)
+            elif isinstance(event, VariablesSet | VariablesCopied) and event.source in self._recorded_keys:
                 scope = self._recorded_keys.get(event.key, 0)
                 written = split(event.variables) if isinstance(event, VariablesSet) else event.values
                 if names := self._list_names(scope, written):
@@ -296,6 +326,9 @@ class _Attempt:
         for place in play.opened:
             question = Question.of(play, wait := play.waits[place])
             question.has_failed = self._recorded_keys.get(wait.owner.key) in self._recording.failed_steps
+            if isinstance(wait, Job) and wait.key in self._agent_jobs:
+                question.is_taken_by_agent = True
+                play.give_to_agent(wait)
             self._script.questions[place] = self._open[place] = question
 
     def _list_names(self, scope: int, names: Iterable[str]) -> frozenset[str]:

@@ -39,6 +39,7 @@ class Question:
         request: what its element asks, such as a job's type, headers, form and inputs, or a timer's schedule.
         context: a digest of all variables, and of the business id, that the worker of a job sees.
         failure_rules: what decides the effect of a job's failure.
+        is_taken_by_agent: the built-in agent has taken the job, which the engine then treats differently.
     """
 
     opened_at: int
@@ -46,6 +47,7 @@ class Question:
     context: int = 0
     failure_rules: tuple[object, ...] = ()
     has_failed: bool = False
+    is_taken_by_agent: bool = False
     closed_at: float = inf
 
     @classmethod

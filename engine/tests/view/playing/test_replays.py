@@ -71,6 +71,33 @@ def test_a_changed_threshold_reroutes_the_instances_between_both_values():
     assert (scenario.engine.snapshot(), scenario.database.total_changes) == before
 
 
+@pytest.mark.parametrize("last", [task("note"), service_task("pay")], ids=["at once", "before a job"])
+def test_a_loop_that_ends_earlier_takes_another_path_at_its_gateway(last):
+    def repeating(rounds):
+        count = service_task("try", outputs={"total": "=total + 1"})
+        again = ["again", when(f"=total < {rounds}"), "try"]
+        return process(start(), count, exclusive("again", default="out"), flow("out"), last, end(), again)
+
+    scenario = record(repeating(3), scores=(0, 1, 2))
+
+    (finding,) = scenario.replay(repeating(1))["findings"]
+
+    assert (finding["verdict"], finding["count"]) == ("other_path", 2)
+    assert (finding["element_id"], finding["next_element_id"]) == ("again", last.id)
+
+
+def test_the_same_choices_in_another_order_are_another_path():
+    def alternating(first):
+        count = script_task("count", "=total + 1", "total")
+        left = [exclusive("side", default="other"), when(f"=total = {first}"), task("left"), exclusive("merge")]
+        beside = ["side", flow("other"), task("right"), "merge"], ["again", when("=total < 2"), "count"]
+        return process(start(), count, *left, exclusive("again", default="out"), flow("out"), end(), *beside)
+
+    prediction = only(record(alternating(1), scores=(0,)), alternating(2))
+
+    assert (prediction.verdict, prediction.element_id, prediction.next_element_id) == ("other_path", "side", "right")
+
+
 def test_a_changed_mapping_gets_the_workers_whole_result_and_a_failing_one_is_a_new_incident():
     scenario = record(claim())
     by_rating = claim(first=service_task("score", outputs={"risk": "=rating"}))
