@@ -11,6 +11,7 @@ from flowplane_engine.core.tables.camunda7_ids import name_activity, name_defini
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute
 from flowplane_engine.languages.feel import EvaluationError, as_text, decode_json
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Element
 
 _TASK_DATES: Final = {"dueDate": "dueDate", "followUpDate": "followUpDate", "createTime": "creationDate"}
+_KEY_PROPERTIES: Final = ("id", "executionId", "activityInstanceId", "processInstanceId")
 
 
 def encode_stored(variables: Mapping[str, Stored]) -> bytes:
@@ -143,6 +145,8 @@ class JuelHost:
         }
         if name not in texts:
             raise EvaluationError(f"{owner}.{name} is not supported")
+        if name in _KEY_PROPERTIES:
+            CHANCE.read_keys += 1
         return Stored(join(texts[name] or None))
 
     def set_task_property(self, name: str, value: Stored) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
 from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables.instances import Incident, Job, MessageSubscription, SignalSubscription, Timer
@@ -16,7 +17,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from flowplane_engine.core.engine import Engine, FinishedInstance
     from flowplane_engine.core.tables.instances import ElementInstance, Wait
@@ -26,6 +27,7 @@ MAX_STEPS: Final = 20_000
 MAX_WRITTEN_MEGABYTES: Final = 16
 # Longer than any recorded instance has run, so that no job of a play times out.
 _LOCK_MS: Final = 100 * 365 * 24 * 3600 * 1000
+_WORKER: Final = "replay"
 _WAITS: Final = (e.JobCreated, e.MessageSubscribed, e.SignalSubscribed, e.TimerStarted, e.IncidentRaised)
 
 # What is the same in each version of a model: a number for the way to an element instance, through its scopes and
@@ -56,13 +58,20 @@ class Action(Enum):
 
 
 class Answer(NamedTuple):
-    """An input for a wait."""
+    """An input for a wait.
+
+    Attributes:
+        local_variables: those that a worker of Camunda 7 gives to its task alone.
+        attributes: those that people have changed in a user task, which the listeners of Camunda 7 can read.
+    """
 
     action: Action
     variables: bytes = NO_VARIABLES
     code: str = ""
     message: str = ""
     result: JobResult = NO_RESULT
+    local_variables: bytes = NO_VARIABLES
+    attributes: Mapping[str, str] | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -137,7 +146,13 @@ class Play:
         """Give a wait its input. Raises `CommandRejected`."""
         engine = self.engine
         match wait, answer.action:
+            case Job(), Action.COMPLETE if answer.local_variables != NO_VARIABLES:
+                engine.activate_jobs(wait.type, 1, _LOCK_MS, _WORKER, [wait.key])
+                work = ExternalWork(ExternalAction.COMPLETE, _WORKER, answer.variables, answer.local_variables)
+                engine.work_on_external_task(wait.key, work)
             case Job(), Action.COMPLETE:
+                if answer.attributes:
+                    engine.change_user_task(wait.key, answer.attributes)
                 engine.complete_job(wait.key, answer.variables, answer.result)
             case Job(), Action.FAIL:
                 engine.fail_job(wait.key, 0, message=answer.message, is_manual=True)

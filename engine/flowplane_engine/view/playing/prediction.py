@@ -18,7 +18,7 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
 from flowplane_engine.view.playing.jobs import Prediction
 from flowplane_engine.view.playing.play import Action, Answer, Play, find_element, list_caught_errors, name_element
-from flowplane_engine.view.playing.scripts import BY_KEY, Question, describe_trigger
+from flowplane_engine.view.playing.scripts import BY_KEY, Question, describe_trigger, digest_addressed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -37,6 +37,7 @@ _ID_WORDS: Final = ("camunda", "businessKey", "getBusinessKey", "processBusiness
 _NOT_FOUND: Final = (IncidentReason.PROCESS_NOT_FOUND, IncidentReason.DECISION_NOT_FOUND)
 _NO_RESULT: Final = "The history has no result for this step."
 _OTHER_INPUT: Final = "This step would get other variables or settings, so its recorded result may not hold."
+_OTHER_ADDRESS: Final = "The variables would differ, so a message that is correlated by them may not arrive."
 _OTHER_TIME: Final = "This step would begin at another time, so the order of events is not known."
 _NOT_TAKEN: Final = "A recorded message, signal or change of variables would not arrive at the same step."
 _BY_CHANCE: Final = "The path may depend on a random number."
@@ -176,6 +177,8 @@ class _Forecast:
             # Such an event may be kept, and reach another step. A job's result goes nowhere else.
             if move.answer.action is Action.TRIGGER and not move.wait[1].startswith(Timer.__name__):
                 raise self._doubt(_NOT_TAKEN, self._find_waiting())
+        elif digest_addressed(wait) != move.addressed_variables:
+            raise self._doubt(_OTHER_ADDRESS, find_element(wait))
         elif not isinstance(wait, Timer) or move.wait in self._same_timers:
             self._answer(move.wait, wait, move.answer)
 
@@ -235,7 +238,7 @@ class _Forecast:
 
     def _check_doubtful(self, job: Job, answer: Answer) -> None:
         """A worker that sees other data may answer otherwise. That is harmless only if no choice depends on it."""
-        names = split(detach_types(answer.variables)[0])
+        names = [name for it in (answer.variables, answer.local_variables) for name in split(detach_types(it)[0])]
         may_throw = answer.action is Action.THROW_ERROR or next(list_caught_errors(job.owner), None) is not None
         chooses_elements = job.owner.element.ad_hoc is not None
         if (not job.listener_event and (may_throw or chooses_elements)) or any(map(self._versions.may_read, names)):

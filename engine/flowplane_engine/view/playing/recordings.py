@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.languages.variable_json import join
-from flowplane_engine.languages.variable_types import attach_types
+from flowplane_engine.languages.variable_types import attach_types, fits_type
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.queries.step_details.variables import VariableHistory
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection, Container, Iterable
 
     import msgspec
 
@@ -50,7 +50,10 @@ SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code
     worker
 FROM jobs WHERE {_IN_TREE} ORDER BY key"""
 _FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {_IN_TREE} AND outcome = 'failed'"
-_TASKS: Final = f"SELECT owner, ended FROM user_tasks WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"
+_TASK_ATTRIBUTES: Final = ("assignee", "dueDate", "followUpDate", "priority")
+_TASKS: Final = f"""
+SELECT owner, ended, assignee, due, follow_up, priority FROM user_tasks
+WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"""
 _INCIDENTS: Final = f"""
 SELECT owner, reason, ended_at, EXISTS (SELECT 1 FROM incident_jobs j WHERE j.key = n.key)
 FROM incidents n WHERE {_IN_TREE}"""
@@ -119,6 +122,7 @@ class Recording:
         has_inexact_id: its steps have not all seen `business_key` as its business id.
         steps: in the order of their beginnings.
         completed_tasks: when each user task without a worker was completed, by its element instance.
+        task_attributes: the last attributes of each of these tasks.
         failed_steps: the element instances with a job that has failed at least once.
         version_keys: the processes and DMN files that it has used.
     """
@@ -131,6 +135,7 @@ class Recording:
     steps: list[RecordedStep] = field(default_factory=list)
     jobs: list[RecordedJob] = field(default_factory=list)
     completed_tasks: dict[int, int] = field(default_factory=dict)
+    task_attributes: dict[int, dict[str, str | int | None]] = field(default_factory=dict)
     failed_steps: set[int] = field(default_factory=set)
     incidents: list[RecordedIncident] = field(default_factory=list)
     writes: list[Write] = field(default_factory=list)
@@ -163,14 +168,18 @@ class Recording:
         ]
         self.jobs = [RecordedJob(*row) for row in history.execute(_JOBS, tree)]
         self.incidents = [RecordedIncident(*row) for row in history.execute(_INCIDENTS, tree)]
-        for owner, ended in history.execute(_TASKS, tree):
+        for owner, ended, *attributes in history.execute(_TASKS, tree):
             self.completed_tasks[owner] = to_ms(datetime.fromisoformat(ended))
+            self.task_attributes[owner] = dict(zip(_TASK_ATTRIBUTES, attributes, strict=True))
         self._types = {(scope, name): type_name for scope, name, type_name in history.execute(_TYPES, tree)}
         files = (key for (key,) in history.execute(_FILES, tree))
         self.version_keys = frozenset({*(step.definition for step in self.steps), *files})
 
-    def join_writes(self, writes: Iterable[Write]) -> bytes | None:
-        """Return the variables of some writes as those of one command, or None if they disagree. Raises `Unknown`."""
+    def join_writes(self, writes: Iterable[Write], typed_scopes: Container[int] = ()) -> bytes | None:
+        """Return the variables of some writes as those of one command, or None if they disagree. Raises `Unknown`.
+
+        `typed_scopes` are the element instances of Camunda 7's models, whose variables have types.
+        """
         values: dict[str, msgspec.Raw] = {}
         types = {}
         for write in writes:
@@ -179,9 +188,22 @@ class Recording:
             for name, value in written.items():
                 if values.setdefault(name, value) != value:
                     return None
-                if type_name := self._types.get((write.scope, name)):
+                # The history has only the type of a variable's last value.
+                type_name = self._types.get((write.scope, name))
+                if type_name and fits_type(bytes(value), type_name):
                     types[name] = type_name
+                elif write.scope in typed_scopes and _may_need_type(bytes(value)) and self._is_replaced(write, name):
+                    raise Unknown(_INCOMPLETE)
         return attach_types(join(values), types) if types else join(values)
+
+    def _is_replaced(self, write: Write, name: str) -> bool:
+        later = (it for it in self.writes if it.scope == write.scope and it.number > write.number)
+        return any(name in it.read_values() for it in later)
+
+
+def _may_need_type(value: bytes) -> bool:
+    """Return whether JUEL may treat a value otherwise than its JSON suggests."""
+    return value.startswith((b"{", b"[")) or (value != b"null" and fits_type(value, "Date"))
 
 
 def find_ended(

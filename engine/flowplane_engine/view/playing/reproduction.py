@@ -13,7 +13,9 @@ from flowplane_engine.core.records.causes import FROM_INPUT
 from flowplane_engine.core.records.events import Exit, JobCreated, VariablesCopied, VariablesSet
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident, Job, Timer
+from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
+from flowplane_engine.languages.bpmn.assignments import read_attribute
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.feel.chance import CHANCE
@@ -21,7 +23,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.view.playing.clues import list_clues
 from flowplane_engine.view.playing.play import Action, Answer, Play
 from flowplane_engine.view.playing.recordings import Unknown
-from flowplane_engine.view.playing.scripts import BY_KEY, Move, Question, Script
+from flowplane_engine.view.playing.scripts import BY_KEY, Move, Question, Script, digest_addressed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -133,6 +135,7 @@ class _Attempt:
         self._played_shapes: _Shapes = defaultdict(list)
         self._used_guesses: dict[tuple[int, int], tuple[Element, ListenerEvent]] = {}
         self._last_write = 0
+        self._typed_scopes = {key for key, element in elements.items() if element.process.is_camunda7}
         self._worked: set[tuple[int, int]] = set()
         # The jobs of each ad hoc subprocess that the play has yet to create.
         self._coming_jobs: dict[int, deque[RecordedJob]] = defaultdict(deque)
@@ -170,7 +173,7 @@ class _Attempt:
         root, *others = self._recording.steps
         first = next(iter(self._recording.writes), None)
         if first and first.source == FROM_INPUT and first.last_key == root.key:
-            script.variables = self._recording.join_writes([first]) or NO_VARIABLES
+            script.variables = self._recording.join_writes([first], self._typed_scopes) or NO_VARIABLES
         elif script.start.event is not None and others:
             script.variables = self._take_variables(others[0].key, root.started_at, ListenerEvent.UNSPECIFIED)
         self.play.start(script.start, script.variables, script.business_id, script.started_at)
@@ -189,8 +192,8 @@ class _Attempt:
         elif found := next(((place, it) for place, it in play.waits.items() if self._is_meant(it, clue)), None):
             place, wait = found
             answer = self._make_answer(wait, clue)
+            self._script.moves.append(Move(play.now, answer, place, addressed_variables=digest_addressed(wait)))
             play.answer(wait, answer)
-            self._script.moves.append(Move(play.now, answer, place))
         else:
             return False
         self._follow()
@@ -236,6 +239,8 @@ class _Attempt:
         result = self._find_result(wait, clue) if isinstance(wait, Job) else NO_RESULT
         if isinstance(wait, Job) and wait.kind is JobKind.AD_HOC_SUB_PROCESS and not (is_error or result.is_fulfilled):
             variables = self._take_interim_result(source, clue.written_at)
+        elif isinstance(wait, Job) and wait.owner.element.camunda7 is not None and not (wait.kind or is_error):
+            return self._complete_in_camunda7(wait, source, clue)
         # If a listener has ended in the same millisecond as its element's work, that work is the likelier source.
         elif not clue.listener_event.is_of_task and not (clue.listener_event and (source, clue.time) in self._worked):
             variables = self._take_variables(source, clue.written_at, clue.listener_event)
@@ -244,6 +249,20 @@ class _Attempt:
         if job is not None and is_error:
             return Answer(Action.THROW_ERROR, variables, job.error_code or "", job.message or "")
         return Answer(Action.COMPLETE, variables, result=result)
+
+    def _complete_in_camunda7(self, job: Job, source: int, clue: Clue) -> Answer:
+        writes = self._take_writes(source, clue.written_at, clue.listener_event)
+        attributes = self._recording.task_attributes.get(source)
+        local_writes = []
+        # A worker's local variables are written last. No other variable of a result is new in the task's own scope.
+        if attributes is None and writes and writes[-1].scope == source:
+            local_writes.append(writes.pop())
+        variables = self._join(writes)
+        local_variables = self._join(local_writes)
+        if variables is None or local_variables is None:
+            raise _WrongGuess(self._used_guesses[source, clue.written_at])
+        changes = _list_changes(job, attributes or {})
+        return Answer(Action.COMPLETE, variables, local_variables=local_variables, attributes=changes)
 
     def _find_result(self, job: Job, clue: Clue) -> JobResult:
         if job.kind is JobKind.TASK_LISTENER and clue.job is not None:
@@ -277,16 +296,19 @@ class _Attempt:
         return variables
 
     def _take_variables(self, source: int, written_at: int, event: ListenerEvent) -> bytes:
+        variables = self._join(self._take_writes(source, written_at, event))
+        if variables is None:
+            raise _WrongGuess(self._used_guesses[source, written_at])
+        return variables
+
+    def _take_writes(self, source: int, written_at: int, event: ListenerEvent) -> list[Write]:
         """Return what has come from outside among an element's writes of one time."""
         writes = self._writes.pop((source, written_at), [])
         element = self._elements[source]
         has_outputs = bool(element.camunda7.outputs if element.camunda7 else element.outputs)
         guess = self._used_guesses.setdefault((source, written_at), (element, event))
         own_count = self._guesses.setdefault(guess, int(has_outputs and not event))
-        variables = self._join(writes[: max(len(writes) - own_count, 0)])
-        if variables is None:
-            raise _WrongGuess(guess)
-        return variables
+        return writes[: max(len(writes) - own_count, 0)]
 
     def _join(self, writes: list[Write]) -> bytes | None:
         if writes and writes[0].written_at == self.play.now:
@@ -294,7 +316,7 @@ class _Attempt:
             if writes[0].number < self._last_write:
                 raise Unknown(_DIFFERS)
             self._last_write = writes[0].number
-        return self._recording.join_writes(writes)
+        return self._recording.join_writes(writes, self._typed_scopes)
 
     def _follow(self) -> None:
         """Compare the new steps with the recording, and note the new writes and waits."""
@@ -357,6 +379,13 @@ class _Attempt:
         for moment, shapes in self._recorded_shapes.items():
             if moment[0] in sources and shapes != self._played_shapes.get(moment):
                 raise Unknown(_DIFFERS)
+
+
+def _list_changes(task: Job, attributes: dict[str, str | int | None]) -> dict[str, str]:
+    """Return the recorded attributes that a user task does not have yet; "" removes one."""
+    headers = decode_headers(task.headers)
+    changed = {name: it for name, it in attributes.items() if it != read_attribute(headers, name)}
+    return {name: "" if it is None else str(it) for name, it in changed.items()}
 
 
 def _read_names(write: Write) -> list[str]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.tasks.user_tasks import decode_headers
-from flowplane_engine.core.variables.values import own_json
+from flowplane_engine.core.variables.values import own_json, visible_json
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX, read_start_form, read_task_form
 from flowplane_engine.languages.bpmn.job_kinds import JobKind
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER
@@ -23,12 +23,16 @@ BY_KEY: Final = "The path may depend on the instance's key, which a replay canno
 
 
 class Move(NamedTuple):
-    """An input. It goes to the wait at a place, or else it writes its variables to the element instance at `scope`."""
+    """An input. It goes to the wait at a place, or else it writes its variables to the element instance at `scope`.
+
+    `addressed_variables` is what `digest_addressed` has returned for that wait.
+    """
 
     time: int
     answer: Answer
     wait: WaitPlace | None = None
     scope: Place = 0
+    addressed_variables: int = 0
 
 
 @dataclass(slots=True)
@@ -60,6 +64,9 @@ class Question:
                 request = wait.type, *_describe_settings(wait), hash(own_json(wait.owner))
                 seen = play.engine.job_variables(wait), wait.owner.find_business_id()
                 return cls(play.now, request, hash(seen), (wait.retries, errors))
+            case MessageSubscription() if wait.owner.element.camunda7 is not None:
+                # Without a business key, its correlation key is the instance's own key, which differs in each play.
+                return cls(play.now, (wait.name, wait.business_id))
             case MessageSubscription():
                 return cls(play.now, (wait.name, wait.correlation_key, wait.business_id))
             case SignalSubscription():
@@ -67,6 +74,13 @@ class Question:
             case Timer():
                 return cls(play.now, (wait.due, wait.interval, wait.repetitions))
         return cls(play.now, ())
+
+
+def digest_addressed(wait: Wait) -> int:
+    """Return a digest of the variables by which a sender can find a wait. In Camunda 7, any variable may correlate."""
+    if not isinstance(wait, MessageSubscription) or wait.owner.element.camunda7 is None:
+        return 0
+    return hash(visible_json(wait.owner))
 
 
 def _describe_settings(job: Job) -> tuple[object, ...]:

@@ -1,6 +1,7 @@
 """A replay says what recorded instances would do with other files, and says so when it cannot know."""
 
 import pytest
+from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from tests.core.camunda7 import build as camunda7
@@ -150,6 +151,107 @@ def test_a_changed_rule_and_output_parameter_of_camunda_7_are_replayed_with_thei
 
     assert verdicts(scenario, make_files(90, 1)[0], dialect="camunda7") == ["same_path", "same_path", "other_path"]
     assert verdicts(scenario, make_files(70, 2)[1], dialect="camunda7") == ["same_path", "other_path", "same_path"]
+
+
+def start_camunda7(model, business_id=""):
+    scenario = PlayScenario()
+    scenario.do(scenario.engine.deploy, [("model.bpmn", model)], choice=DialectChoice.CAMUNDA7)
+    key = scenario.start(business_id=business_id)
+    scenario.wait(1)
+    return scenario, key
+
+
+def choose_in_camunda7(condition, *steps):
+    ends = camunda7.node("endEvent", "yes") + camunda7.node("endEvent", "no")
+    flows = camunda7.flow("check", "no") + camunda7.flow("check", "yes", condition=condition)
+    return camunda7.line(*steps, camunda7.node("exclusiveGateway", "check", default="check-no"), beside=ends + flows)
+
+
+@pytest.mark.parametrize(
+    ("changes", "read", "expected"),
+    [
+        ({"assignee": "ada"}, "task.assignee", "'ada'"),
+        ({"assignee": ""}, "empty task.assignee", "true"),
+        ({"priority": "80"}, "task.priority", "80"),
+        ({"dueDate": "1970-01-01T00:00:01.000Z"}, "task.dueDate.getTime()", "1000"),
+    ],
+    ids=["assigned", "released", "priority", "due date"],
+)
+def test_a_listener_of_camunda_7_sees_a_task_as_people_have_left_it(changes, read, expected):
+    note = camunda7.listener("complete", f"execution.setVariable('seen', {read})", "task")
+    approve = camunda7.node("userTask", "approve", note, c_assignee="bob")
+    scenario, _ = start_camunda7(choose_in_camunda7("${true}", approve))
+    (open_task,) = scenario.all_jobs()
+    scenario.do(scenario.engine.change_user_task, open_task.key, changes)
+    scenario.wait(1)
+    scenario.do(scenario.engine.complete_user_task, open_task.key)
+
+    assert verdicts(scenario, choose_in_camunda7(f"${{seen == {expected}}}", approve)) == ["same_path"]
+    assert verdicts(scenario, choose_in_camunda7(f"${{seen != {expected}}}", approve)) == ["other_path"]
+
+
+@pytest.mark.parametrize("variables", [b"{}", b'{"seen": true}'], ids=["alone", "beside others"])
+def test_the_local_variables_of_an_external_task_are_replayed(variables):
+    score = camunda7.external("score", camunda7.parameters(outputs={"risk": "${points}"}))
+    scenario, _ = start_camunda7(choose_in_camunda7("${risk > 5}", score))
+    (job,) = scenario.do(scenario.engine.activate_jobs, "score", 1, 60_000, "scorer")
+    work = ExternalWork(ExternalAction.COMPLETE, "scorer", variables, local_variables=b'{"points": 7}')
+    scenario.do(scenario.engine.work_on_external_task, job.key, work)
+
+    assert verdicts(scenario, choose_in_camunda7("${risk > 6}", score)) == ["same_path"]
+    assert verdicts(scenario, choose_in_camunda7("${risk > 7}", score)) == ["other_path"]
+    assert verdicts(scenario, choose_in_camunda7("${points > 6}", score)) == ["new_incident"]
+
+
+@pytest.mark.parametrize(
+    ("value", "later", "read", "verdict"),
+    [
+        (("2030-01-01T00:00:00.000+0000", "Date"), "'never'", "since.getTime()", "cannot_tell"),
+        ("never", "dateTime().toDate()", "since.length()", "same_path"),
+    ],
+    ids=["was a date", "has become a date"],
+)
+def test_a_value_of_camunda_7_does_not_get_the_type_of_a_later_one(value, later, read, verdict):
+    def replacing(*settings):
+        replace = camunda7.node("task", "replace", camunda7.listener("end", f"execution.setVariable('since', {later})"))
+        return camunda7.line(camunda7.external("score", *settings), replace)
+
+    scenario, _ = start_camunda7(replacing())
+    scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, camunda7.typed({"since": value}))
+
+    assert verdicts(scenario, replacing(camunda7.parameters(outputs={"number": f"${{{read}}}"}))) == [verdict]
+
+
+def record_camunda7(model, business_id=""):
+    """Return a scenario with one instance, whose job has given a score and which has then got a message."""
+    scenario, key = start_camunda7(model, business_id)
+    scenario.complete("score", {"score": 7, "owner": str(key)})
+    scenario.wait(1)
+    scenario.publish("paid", business_id or str(key))
+    return scenario
+
+
+def await_payment(order="${score}"):
+    scored = camunda7.external("score", camunda7.parameters(outputs={"order": order}))
+    return camunda7.line(scored, camunda7.node("receiveTask", "paid", messageRef="message"))
+
+
+@pytest.mark.parametrize("business_id", ["", "C-1"], ids=["without a business key", "with one"])
+def test_a_message_of_camunda_7_holds_while_the_variables_that_may_correlate_it_are_the_same(business_id):
+    scenario = record_camunda7(await_payment(), business_id)
+
+    assert verdicts(scenario, await_payment("${score + 0}")) == ["same_path"]
+    prediction = only(scenario, await_payment("${score + 1}"))
+    assert (prediction.verdict, prediction.element_id) == ("cannot_tell", "paid")
+
+
+@pytest.mark.parametrize("key", ["execution.processInstanceId", "execution.getProcessInstanceId()", "execution.id"])
+def test_a_path_by_the_instances_id_in_camunda_7_is_not_predicted(key):
+    scenario = record_camunda7(await_payment(), "C-1")
+
+    prediction = only(scenario, await_payment(f"${{owner == {key} ? score : unknown}}"))
+
+    assert (prediction.verdict, "instance's key" in prediction.message) == ("cannot_tell", True)
 
 
 def test_a_shorter_deadline_is_certain_and_a_longer_one_is_not_known_beyond_the_old_one():

@@ -10,12 +10,24 @@ from flowplane_engine.languages.bpmn.dialects import parse_version
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.times import respell
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text
+from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.evaluation import MissingVariable
 from flowplane_engine.languages.local_times import add_as_joda, find_due
 
+
+class _OwnAddress(JuelExpression):
+    """Reads the instance's id only to name the instance, so that no path depends on that id."""
+
+    def evaluate(self, context: Context, *expected: str) -> Any:
+        read_keys = CHANCE.read_keys
+        address = super().evaluate(context, *expected)
+        CHANCE.read_keys = read_keys
+        return address
+
+
 # Camunda 7 has no correlation keys. With this one, the other interfaces can send a message to an instance too.
-CORRELATION_KEY = JuelExpression(
+CORRELATION_KEY = _OwnAddress(
     "${empty execution.processBusinessKey ? execution.processInstanceId : execution.processBusinessKey}"
 )
 
