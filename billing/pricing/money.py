@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from decimal import Decimal
 from fractions import Fraction
+from functools import lru_cache
 
 from babel.numbers import format_currency, get_currency_symbol
 from iso4217 import Currency
@@ -39,6 +40,8 @@ def to_decimal(amount: int, currency: str) -> Decimal:
     return Decimal(amount).scaleb(-count_decimals(currency))
 
 
+# Babel is slow, and a price list repeats few amounts many times.
+@lru_cache(maxsize=4096)
 def format_money(amount: int, currency: str) -> str:
     """Return the amount as people read it, such as `€1,234.50`."""
     # Babel's own digits are those of cash, and would hide the minor units of some currencies.

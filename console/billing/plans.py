@@ -50,14 +50,13 @@ def plan_page(request: HttpRequest, actor: Actor) -> HttpResponse:
         return call_and_redirect(request, accept, "You have accepted the terms.", purchase_url(request, actor, "plan"))
     overview = buying.load_overview(actor)
     cards = [(card, purchase_url(request, actor, "plan_change", plan=card.limits.slug)) for card in overview.cards]
-    own = None
-    if overview.rules and Permission.BILLING_READ in actor.permissions:
-        own = checkout.load_checkout(actor=actor, plan=overview.limits.slug)
+    own = next((card for card in overview.cards if card.limits.slug == overview.limits.slug), None)
+    may_pay = {Permission.BILLING_READ, Permission.BILLING_WRITE} <= actor.permissions
     context = {
         "overview": overview,
         "cards": cards,
-        "has_own_card": any(card.limits.slug == overview.limits.slug for card, _ in cards),
-        "own_checkout": own,
+        "has_own_card": own is not None,
+        "missing_step": checkout.find_missing_step(actor=actor, plan=own) if own and may_pay else "",
         "origin": read_origin(request),
     }
     return render(request, "console/billing/plan.html", context)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Any
 from uuid import UUID
 
 from django.conf import settings
@@ -75,14 +76,21 @@ class SizeRange:
 class PlanCard:
     """A plan as one buyer sees it. Without `current`, all is free, unless the plan lacks the buyer's currency."""
 
+    priced: PricedPlan
     limits: PlanTerms
     requirement: str
     currency: str
-    current: CurrentPrices | None
     lacks_currency: bool
     sizes: SizeRange
     example: MonthBill
     increases: list[tuple[datetime, Differences]]
+    # What a running cluster of each allowed size adds to a month.
+    estimates: Mapping[Size, int]
+
+    @property
+    def current(self) -> CurrentPrices | None:
+        """The prices that apply now."""
+        return self.priced.current
 
     @property
     def rules(self) -> list[PriceRule]:
@@ -97,8 +105,8 @@ class PlanCard:
     @property
     def cheapest_cluster(self) -> tuple[int, str] | None:
         """The least that a running cluster adds to a month, and its size's name."""
-        size = _find_cheapest(self.sizes.allowed, self.current)
-        return (_estimate(size, self.current), size.name) if size else None
+        size = _find_cheapest(self.sizes.allowed, self.estimates)
+        return (self.estimates[size], size.name) if size else None
 
     @property
     def instance_price(self) -> str:
@@ -140,9 +148,7 @@ def load_size_range(organization_id: UUID, limits: PlanTerms) -> SizeRange:
 
 def load_limits(organization_id: UUID, plan: Plan) -> PlanTerms:
     """Return the limits that an organization would have on a plan, with its exceptions. One query."""
-    own = LimitException.objects.for_organization(organization_id).values(*LIMITS).first() or {}
-    limits = {name: getattr(plan, name) if own.get(name) is None else own[name] for name in LIMITS}
-    return PlanTerms(plan.slug, plan.name, **limits)
+    return _apply_exceptions(plan, _load_exceptions(organization_id))
 
 
 def find_requirement(organization_id: UUID, plan: Plan) -> str:
@@ -154,30 +160,44 @@ def find_requirement(organization_id: UUID, plan: Plan) -> str:
 
 def bill_workload(priced: PricedPlan, workload: Workload, sizes: SizeRange) -> MonthBill:
     """Return an average month of a workload on a plan."""
+    if priced.current:
+        return bill_month(priced.current.terms, workload, sizes.names)
     now = database_now()
-    terms = priced.current.terms if priced.current else Terms(now, now, priced.plan.name, None)
-    return bill_month(terms, workload, sizes.names)
+    return bill_month(Terms(now, now, priced.plan.name, None), workload, sizes.names)
+
+
+def _load_exceptions(organization_id: UUID) -> Mapping[str, Any]:
+    return LimitException.objects.for_organization(organization_id).values(*LIMITS).first() or {}
+
+
+def _apply_exceptions(plan: Plan, own: Mapping[str, Any]) -> PlanTerms:
+    limits = {name: getattr(plan, name) if own.get(name) is None else own[name] for name in LIMITS}
+    return PlanTerms(plan.slug, plan.name, **limits)
 
 
 def _make_cards(plans: Sequence[PricedPlan], buyer: UUID, currency: str, *, present: str) -> list[PlanCard]:
-    all_sizes, in_use = list(Size.objects.all()), _load_used_sizes(buyer)
+    all_sizes = list(Size.objects.all())
+    in_use = frozenset() if buyer == VISITOR else _load_used_sizes(buyer)
+    exceptions = {} if buyer == VISITOR else _load_exceptions(buyer)
     books = PriceBook.objects.filter(Q(organization=None) | Q(organization=buyer), published_at__isnull=False)
     priced_in = set(books.values_list("plan", "currency"))
     cards = []
     for priced in plans:
         plan = priced.plan
-        limits = load_limits(buyer, plan)
+        limits = _apply_exceptions(plan, exceptions)
         sizes = _choose_sizes(all_sizes, limits, in_use if plan.slug == present else frozenset())
         currencies = {found for slug, found in priced_in if slug == plan.slug}
+        estimates = {size: _estimate(size, priced.current) for size in sizes.allowed}
         card = PlanCard(
+            priced,
             limits,
             requirement=find_requirement(buyer, plan),
             currency=currency,
-            current=priced.current,
             lacks_currency=plan.slug != present and bool(currencies) and currency not in currencies,
             sizes=sizes,
-            example=bill_workload(priced, _choose_example(sizes.allowed, priced.current), sizes),
+            example=bill_workload(priced, _choose_example(estimates, priced.current), sizes),
             increases=sizes.list_increases(priced.increases),
+            estimates=estimates,
         )
         cards.append(card)
     return sorted(cards, key=_rank)
@@ -189,7 +209,8 @@ def _rank(card: PlanCard) -> tuple[bool, bool, int, int, str]:
 
 
 def _load_used_sizes(organization_id: UUID) -> frozenset[str]:
-    return frozenset(Cluster.objects.for_organization(organization_id).counted().values_list("size", flat=True))
+    clusters = Cluster.objects.for_organization(organization_id).counted()
+    return frozenset(clusters.order_by().values_list("size", flat=True).distinct())
 
 
 def _choose_sizes(all_sizes: Sequence[Size], limits: PlanTerms, in_use: frozenset[str]) -> SizeRange:
@@ -207,11 +228,12 @@ def _fits(size: Size, limits: PlanTerms) -> bool:
     return all(limit is None or need <= limit for need, limit in needs)
 
 
-def _choose_example(sizes: Sequence[Size], current: CurrentPrices | None) -> Workload:
+def _choose_example(estimates: Mapping[Size, int], current: CurrentPrices | None) -> Workload:
     """Choose a cluster that the plan includes, or else the cheapest replicated one, or else the cheapest."""
+    sizes = list(estimates)
     included = [size for size in sizes if _has_free_hours(size, current)]
     replicated = [size for size in sizes if size.replication_factor > 1]
-    size = _find_cheapest(included or replicated or sizes, current)
+    size = _find_cheapest(included or replicated or sizes, estimates)
     if size is None:
         return Workload()
     instances, backup_gib = PRODUCTION_USE if size.replication_factor > 1 else SMALL_USE
@@ -222,8 +244,8 @@ def _has_free_hours(size: Size, current: CurrentPrices | None) -> bool:
     return current is None or not current.prices.find_tiers(Meter.RUNNING_TIME, size.slug)[0].price
 
 
-def _find_cheapest(sizes: Sequence[Size], current: CurrentPrices | None) -> Size | None:
-    return min(sizes, key=lambda size: (_estimate(size, current), size.total_memory_mib, size.slug), default=None)
+def _find_cheapest(sizes: Sequence[Size], estimates: Mapping[Size, int]) -> Size | None:
+    return min(sizes, key=lambda size: (estimates[size], size.total_memory_mib, size.slug), default=None)
 
 
 def _estimate(size: Size, current: CurrentPrices | None) -> int:

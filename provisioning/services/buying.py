@@ -25,7 +25,7 @@ from billing.selectors import service
 from billing.selectors.accounts import load_currencies
 from billing.selectors.balances import query_unpaid
 from billing.selectors.months import load_months
-from billing.selectors.prices import load_current_prices, may_see_prices
+from billing.selectors.prices import load_current_prices
 from billing.selectors.service import PricedPlan
 from billing.services.accounts import check_plan
 from billing.services.collecting.cards import withdraw_card
@@ -94,9 +94,8 @@ def load_overview(actor: Actor) -> PlanOverview:
     limits = plan_of(key)
     if (rules := service.find_rules()) is None:
         return PlanOverview(limits)
-    others = [plan for plan in service.list_offered_plans() if plan.slug != limits.slug]
-    # A contract's prices are not for every member.
-    buyer = key if may_see_prices(actor) else service.VISITOR
+    cards = list_cards(actor)
+    others = [card.priced for card in cards if card.limits.slug != limits.slug]
     return PlanOverview(
         limits,
         rules,
@@ -104,8 +103,8 @@ def load_overview(actor: Actor) -> PlanOverview:
         is_approved=service.is_approved(key),
         acceptance=service.find_acceptance(key),
         must_accept=not service.has_accepted(key, rules),
-        others=tuple(service.price_plans(others, buyer, load_currencies([key])[key])),
-        cards=tuple(list_cards(actor)),
+        others=tuple(sorted(others, key=lambda it: (it.plan.max_clusters, it.plan.slug))),
+        cards=tuple(cards),
     )
 
 

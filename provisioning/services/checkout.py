@@ -14,13 +14,14 @@ from billing.errors import CardRequired, TermsNotAccepted
 from billing.models import Payer, Plan, ServiceRules
 from billing.pricing.examples import MonthBill, Workload
 from billing.selectors import service
-from billing.selectors.accounts import AccountDetail, get_account
+from billing.selectors.accounts import AccountDetail, find_account, get_account
 from common.errors import ControlPlaneError
 from provisioning.selectors import shop
 from provisioning.selectors.costs import load_standing_footprints
 from provisioning.services import buying
 from tenants.actor import Actor
 from tenants.models import User
+from tenants.roles import Permission
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +104,17 @@ def load_checkout(*, actor: Actor, plan: str) -> Checkout:
         needs_card=requires_card and not (payer and payer.has_valid_card),
         must_accept=not service.has_accepted(key, rules),
     )
+
+
+def find_missing_step(*, actor: Actor, plan: shop.PlanCard) -> str:
+    """Return `card` or `address` if the present plan requires that, or else "". It reads no cluster."""
+    actor.require(Permission.BILLING_READ)
+    if plan.requirement != PlanRequirement.CARD:
+        return ""
+    payer = Payer.objects.for_organization(actor.organization).first()
+    if not (payer and payer.has_valid_card):
+        return "card"
+    return "" if find_account(actor.organization).has_address else "address"
 
 
 def remember_choice(*, actor: Actor, plan: str) -> None:

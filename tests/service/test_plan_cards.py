@@ -4,6 +4,8 @@ import re
 from datetime import timedelta
 
 import pytest
+from django.db import connection
+from django.test.utils import CaptureQueriesContext
 from django.utils.html import strip_tags
 
 from billing.enums import Meter
@@ -135,3 +137,14 @@ def test_a_public_card_leads_no_member_to_a_refusal(market, browser, role, has_b
     member = make_person(market.sign_up().organization, role=role)
 
     assert ("Choose Team" in read_cards(browser(member))["team"]) == has_button
+
+
+def test_the_page_of_plans_reads_the_prices_once_and_no_clusters_disk(market, browser):
+    client = browser(market.sign_up())
+
+    with CaptureQueriesContext(connection) as captured:
+        assert "Add card" in text_of(client, "/plan")
+
+    statements = [it["sql"] for it in captured]
+    assert sum('FROM "billing_price"' in it for it in statements) == 1
+    assert not any("expanded_disk_mib" in it for it in statements)
