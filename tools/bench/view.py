@@ -21,14 +21,18 @@ from tools.bench.support.parts import Parts
 
 def main() -> int:
     """Measure, and let the view's benchmark print one table of everything."""
+    options = sys.argv[1:]
+    benchmark = [sys.executable, "-m", "benchmark.view"]
+    if {"-h", "--help"} & set(options):
+        # The list of options is not worth the minutes of a compilation.
+        return subprocess.run([*benchmark, "--help"], cwd=SOURCE, check=False).returncode
     with temporary_home() as home:
         release = compile_release(prepare_machine(home, chosen_ports()).binaries.engine)
     parts = Parts()
-    options = sys.argv[1:]
     if not options:
         with parts.measuring("the console"):
             options = ["--more-figures", json.dumps(measure_console())]
-    command = [sys.executable, "-m", "benchmark.view", "--program", str(release / "flowplane-engine"), *options]
+    command = [*benchmark, "--program", str(release / "flowplane-engine"), *options]
     status = subprocess.run(command, cwd=SOURCE, check=False).returncode
     parts.exit_if_failed()
     return status
