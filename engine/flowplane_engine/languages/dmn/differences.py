@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Events
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
 
@@ -18,21 +18,58 @@ if TYPE_CHECKING:
 
 _STORED_AS: Final = {"date": "a text", "long": "an Integer"}
 _MAKES_TIME: Final = re.compile(r'(?:date and time|date|time|duration|now|today)\s*\([^()]*\)\s*(?:$|[-+])|@"')
+# Both engines write a day alike.
+_MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
+_WITHOUT_OFFSET: Final = re.compile(r'|null|"[0-9-]+T[0-9:.]+"')
+_USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*\(|@"[0-9-]+T')
 _TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
+
+
+class _Column(NamedTuple):
+    """An input or an output, with the formulas whose values are converted to its type."""
+
+    name: str
+    type_ref: str
+    formulas: list[str]
 
 
 def list_differences(decision: XmlElement) -> Iterator[Finding]:
     """Check a decision of a file that is read as Camunda 7."""
     for output, cells in _list_outputs(decision):
         name = repr(shorten(name_of(output)))
-        type_ref = document.attribute(output, "typeRef").lower()
+        type_ref = _read_type(output)
         if type_ref in _STORED_AS:
             yield Decisions.PLAIN_RESULT.describe(type=type_ref, name=name, stored=_STORED_AS[type_ref])
         elif not type_ref and any(_MAKES_TIME.match(_read_text(cell)) for cell in cells):
             yield Decisions.UNTYPED_OUTPUT.describe(name=name)
-    for text in map(document.text, decision.iter("{*}text")):
-        if "\\w" in text.lower() and _TAKES_PATTERN.search(text):
-            yield Decisions.WORD_CHARACTERS.describe()
+    columns = list(_list_columns(decision))
+    for column in columns:
+        yield from _describe_conversion(column)
+    texts = [document.text(it) for it in decision.iter("{*}text")]
+    if any("\\w" in text.lower() and _TAKES_PATTERN.search(text) for text in texts):
+        yield Decisions.WORD_CHARACTERS.describe()
+    if any(it.type_ref == "date" for it in columns) or any(map(_USES_LOCAL_TIME.search, texts)):
+        yield Events.TIME_ZONE.describe(noun="dates")
+
+
+def _describe_conversion(column: _Column) -> Iterator[Finding]:
+    name = repr(shorten(column.name))
+    times = [it for it in column.formulas if _MAKES_TIME.match(it)]
+    if column.type_ref == "string" and not all(map(_MAKES_DAY.fullmatch, times)):
+        yield Decisions.TIME_AS_TEXT.describe(name=name)
+    others = [it for it in column.formulas if not _MAKES_TIME.match(it)]
+    if column.type_ref == "date" and not all(map(_WITHOUT_OFFSET.fullmatch, others)):
+        yield Decisions.OFFSET_OF_TEXT.describe(name=name)
+
+
+def _list_columns(decision: XmlElement) -> Iterator[_Column]:
+    for table in children_of(decision, "decisionTable"):
+        for column in children_of(table, "input"):
+            for expression in children_of(column, "inputExpression"):
+                formula = _read_text(expression)
+                yield _Column(document.attribute(column, "label") or formula, _read_type(expression), [formula])
+    for output, cells in _list_outputs(decision):
+        yield _Column(name_of(output), _read_type(output), [_read_text(cell) for cell in cells])
 
 
 def _list_outputs(decision: XmlElement) -> Iterator[tuple[XmlElement, list[XmlElement]]]:
@@ -44,6 +81,10 @@ def _list_outputs(decision: XmlElement) -> Iterator[tuple[XmlElement, list[XmlEl
     if expressions := children_of(decision, "literalExpression"):
         for variable in children_of(decision, "variable")[:1]:
             yield variable, expressions
+
+
+def _read_type(column: XmlElement) -> str:
+    return document.attribute(column, "typeRef").lower()
 
 
 def _read_text(cell: XmlElement) -> str:

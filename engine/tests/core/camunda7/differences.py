@@ -9,6 +9,7 @@ from flowplane_engine.languages.bpmn.camunda7.difference_table import (
     Execution,
     Expressions,
     ParallelPaths,
+    Scripts,
     Variables,
 )
 from tests.core.camunda7.build import (
@@ -158,7 +159,25 @@ EXAMPLES = {
         line(node("intermediateCatchEvent", "it", CONDITION.replace("late", "now().after(due)"))),
     ],
     Events.PASSED_CYCLE: [timer("R3/2030-01-01T00:00:00Z/PT1H"), timer("R/PT1H/2030-01-01T00:00:00Z")],
-    Events.TIME_ZONE: [timer("0 0 6 * * ?"), line(user("it", c_dueDate="2030-01-01T08:00:00"))],
+    Scripts.REMOVED_VARIABLE: [
+        line(node("scriptTask", "it", tag("script", "execution.removeVariable(name)"), scriptFormat="javascript"))
+    ],
+    Events.TIME_ZONE: [
+        timer("0 0 6 * * ?"),
+        timer("${delayUntil}").replace(b"timeCycle", b"timeDate"),
+        line(user("it", c_dueDate="2030-01-01T08:00:00")),
+        line(user("it", c_dueDate="${due}")),
+        line(user("it", repeat(False), c_followUpDate="${dateTime().plusDays(1).toDate()}")),
+        with_input("Opened on ${now()}"),
+        line(user("it", tag("c:formData", tag("c:formField", id="day", type="date")))),
+        with_input("${dateTime().getHourOfDay()}"),
+        line(user("a"), beside=user("b") + flow("a", "b", condition="${dateTime().dayOfWeek == 1}")).replace(
+            b'"a-b"', b'"it"'
+        ),
+        decisions(literal("it", "late", "due < today()")),
+        decisions(table("it", "due", {"late": "boolean"}, [["", "true"]], source_type="date")),
+        decisions(table("it", "due", {"late": "boolean"}, [['< date and time("2030-01-01T08:00:00")', "true"]])),
+    ],
     Events.CRON_FIELDS: [timer("0 0 6 ? * 2")],
     Compensation.UNCAUGHT_ERROR: [
         line(external("book"), compensate(), beside=undo_with("book", UNDO)).replace(b'compensate"', b'it"')
@@ -175,9 +194,23 @@ EXAMPLES = {
     ],
     Expressions.CHARACTER_NUMBER: [with_input("${'a/b'.lastIndexOf(47)}")],
     Expressions.JAVA_PATTERN: [with_input(r"${'a'.matches('\\p{javaLowerCase}')}")],
+    Expressions.TYPED_VALUE_AS_TEXT: [
+        with_input("It is ${execution.getVariableTyped('v')}"),
+        with_input("${execution.getVariableLocalTyped('v').toString()}"),
+        with_input("${name.concat(execution.getVariableTyped('v'))}"),
+    ],
     Decisions.PLAIN_RESULT: [
         decisions(table("it", "a", {"id": "long"}, [["", "7"]])),
-        decisions(table("it", "a", {"due": "date"}, [["", "a"]])),
+        decisions(table("it", "a", {"due": "date"}, [["", '"2030-01-01T08:00:00"']])),
+    ],
+    Decisions.TIME_AS_TEXT: [
+        decisions(table("it", "a", {"b": "string"}, [["", 'time("10:00:00")']])),
+        decisions(table("it", "a", {"b": "string"}, [["", 'duration("P1D")']])),
+        decisions(table("it", "time(a)", {"b": "integer"}, [['"10:00"', "1"]], source_type="string")),
+    ],
+    Decisions.OFFSET_OF_TEXT: [
+        decisions(table("it", "a", {"b": "integer"}, [["", "1"]], source_type="date")),
+        decisions(table("it", '"2030-01-01T08:00:00Z"', {"b": "integer"}, [["", "1"]], source_type="date")),
     ],
     Decisions.UNTYPED_OUTPUT: [decisions(literal("it", "wait", 'duration("P1D")'))],
     Decisions.WORD_CHARACTERS: [decisions(literal("it", "valid", r'matches(name, "^\\w+$")'))],

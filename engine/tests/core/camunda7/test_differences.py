@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from flowplane_engine.languages.bpmn.camunda7.difference_table import Difference, Unwarned, Warned
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Difference, Events, Unwarned, Warned
 from tests.core.camunda7.build import (
     Camunda7,
     chain,
@@ -65,6 +65,14 @@ ALIKE = {
     "a date in numbers": with_input("${dateTime().toString(&quot;yyyy-MM-dd 'END'&quot;).length()}"),
     "a part of a text": with_input("${name.split(',')[0]}"),
     "an output of another type": decisions(table("it", "a", {"b": "integer"}, [["", "1"]])),
+    "a typed value that is passed on": with_input("${execution.getVariableTyped('v')}"),
+    "the value of a typed value": with_input("It is ${execution.getVariableTyped('v').value}"),
+    "a day or FEEL's own text in a column of texts": decisions(
+        table("it", "a", {"b": "string"}, [["1", "date(a)"], ["2", 'string(time("10:00:00"))']])
+    ),
+    "a time that FEEL makes in a column of dates": decisions(
+        table("it", "date and time(a)", {"b": "integer"}, [["", "1"]], source_type="date")
+    ),
     "a comparison of times": decisions(literal("it", "late", 'date("2030-01-01") < today()')),
 }
 
@@ -74,6 +82,27 @@ def test_a_similar_model_that_runs_alike_gets_none(case):
     warnings = Camunda7(ALIKE[case]).deployed[0].warnings
 
     assert [it for it in warnings if it.code == "RUNS_DIFFERENTLY"] == []
+
+
+@pytest.mark.parametrize("file", EXAMPLES[Events.TIME_ZONE], ids=lambda _: "")
+def test_a_chosen_zone_ends_each_warning_about_it(file):
+    scenario = Camunda7(line(external("a")))
+    scenario.do(scenario.engine.set_time_zone, "UTC")
+
+    assert [it for it in scenario.deploy(file)[0].warnings if it.code == "NO_TIME_ZONE"] == []
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        timer("${pause}").replace(b"timeCycle", b"timeDuration"),
+        with_input("${now()}"),
+        decisions(literal("it", "late", 'date(due) < date("2030-01-01")')),
+    ],
+    ids=["a computed duration", "an instant", "days"],
+)
+def test_what_is_the_same_in_each_zone_gets_no_warning_about_it(file):
+    assert [it for it in Camunda7(file).deployed[0].warnings if it.code == "NO_TIME_ZONE"] == []
 
 
 def test_other_warnings_do_not_crowd_out_a_difference():

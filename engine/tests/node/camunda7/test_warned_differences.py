@@ -1,8 +1,8 @@
 """Camunda 7.24.0 really runs these warned models differently, and a warning's way out runs alike in both engines."""
 
 import pytest
-from flowplane_engine.languages.bpmn.camunda7.difference_table import Expressions, ParallelPaths, Variables
-from tests.core.camunda7.build import line, listener, node, parameters, subprocess, tag
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Expressions, ParallelPaths, Variables
+from tests.core.camunda7.build import decisions, line, listener, node, parameters, subprocess, table, tag
 from tests.core.camunda7.differences import EXAMPLES, SET_LOCAL, fork, user
 from tests.node.camunda7.client import Api, values
 from tests.servers.camunda7 import running_camunda7
@@ -68,6 +68,12 @@ CASES = {
         (["is false"], "base"),
         (["is true"], "base"),
     ),
+    Expressions.TYPED_VALUE_AS_TEXT: (
+        line(user("a", name="${execution.getVariableTyped('v').toString().contains('base') ? 'shown' : 'hidden'}")),
+        "",
+        ([], "base"),
+        (["shown"], "base"),
+    ),
     Expressions.CLASS_OF_RESULT: (
         line(user("a", parameters({"parts": "${'a,b'.split(',')}"}), name="is ${parts.toString() == '[a, b]'}")),
         "",
@@ -85,6 +91,33 @@ def test_a_warned_model_runs_differently(ours, theirs, name, row):
 
     assert any(row.value.warning.rpartition("}")[2] in it["message"] for it in warnings)
     assert (play(ours, name, file, completed), play(theirs, name, file, completed)) == (here, there)
+
+
+@pytest.mark.parametrize(
+    ("row", "kind", "warned", "here", "there", "way_out"),
+    [
+        (Decisions.TIME_AS_TEXT, "string", 'time("10:00:00")', "10:00:00", "10:00", 'string(time("10:00:00"))'),
+        (Decisions.TIME_AS_TEXT, "string", 'duration("P1D")', "P1D", "PT24H", 'string(duration("P1D"))'),
+        (
+            Decisions.OFFSET_OF_TEXT,
+            "date",
+            '"2027-01-01T10:00:00Z"',
+            "2027-01-01T10:00:00.000+0000",
+            "2027-01-01T09:00:00.000+0000",
+            '"2027-01-01T10:00:00"',
+        ),
+    ],
+    ids=["time", "duration", "offset"],
+)
+def test_a_warned_decision_gives_another_result(ours, theirs, name, row, kind, warned, here, there, way_out):
+    def decide(api, formula):
+        deployed = api.deploy(decisions(table(name, "1", {"result": kind}, [["", formula]])), "model.dmn")
+        is_warned = any(row.value.warning.rpartition("}")[2] in it["message"] for it in deployed.get("warnings", ()))
+        (found,) = api.post(f"decision-definition/key/{name}/evaluate", variables={})
+        return found["result"]["value"], is_warned
+
+    assert (decide(ours, warned), decide(theirs, warned)) == ((here, True), (there, False))
+    assert decide(ours, way_out) == decide(theirs, way_out)
 
 
 def test_subprocesses_keep_the_local_variables_of_paths_apart(ours, theirs, name):

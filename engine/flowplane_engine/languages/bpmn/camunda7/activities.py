@@ -9,6 +9,7 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Scripts
 from flowplane_engine.languages.bpmn.camunda7.expressions import (
     Candidates,
     ComputedText,
@@ -18,7 +19,7 @@ from flowplane_engine.languages.bpmn.camunda7.expressions import (
 )
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
-from flowplane_engine.languages.bpmn.camunda7.script_needs import LANGUAGES, list_needs
+from flowplane_engine.languages.bpmn.camunda7.script_needs import LANGUAGES, list_needs, removes_variable
 from flowplane_engine.languages.bpmn.camunda7_settings import ErrorDefinition
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, parse_version, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
@@ -155,6 +156,8 @@ class ActivityReader:
             self._warn_of_worker("has a script", f"script:{language}", ". The example worker runs only JavaScript")
             return
         self._warn_of_worker("has a script", f"script:{language}")
+        if removes_variable(script):
+            self._source.warnings.add(self._xml, *Scripts.REMOVED_VARIABLE.describe())
         if needs := list_needs(script):
             text = f"has a script that uses {shorten(', '.join(needs), 230)}, which the example worker lacks"
             self._source.warnings.add(

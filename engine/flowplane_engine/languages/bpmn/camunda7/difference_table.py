@@ -197,6 +197,25 @@ class Variables(Difference):
     )
 
 
+class Scripts(Difference):
+    """Scripts."""
+
+    REMOVED_VARIABLE = Warned(
+        "A script cannot remove a variable.",
+        "In [the example worker](../../examples/script_worker/README.md), `execution.removeVariable` gives an incident "
+        "if the task has that variable. Otherwise it works as in Camunda 7.",
+        place="a JavaScript task that calls it",
+        warning="has a script that removes a variable, which gives an incident if that exists: set it to null instead",
+        code=WarningCode.MISSING_IN_WORKER,
+    )
+    TYPE_OF_NUMBER = Unwarned(
+        "A number from a script has the type of the variable that it replaces,",
+        "or else the type that fits its value. In Camunda 7, a copy keeps the type of its original, and a sum with a "
+        "Long is a Double. So a small Long that a script copies to a new variable is an Integer here.",
+        reason=_DEPENDS_ON_VALUES,
+    )
+
+
 class Events(Difference):
     """Events and timers."""
 
@@ -225,10 +244,17 @@ class Events(Difference):
         "Times without an offset are in [the cluster's time zone](../build/camunda7-time-zone.md),",
         "and so are cron expressions and the dates of expressions. That is UTC until you choose one. Camunda 7 uses "
         "the zone of its JVM.",
-        place="a timer or a task's date that depends on the zone, until you choose one",
+        place="a timer, a task's date, a form's date field, an expression or a decision that may depend on the zone, "
+        "until you choose one",
         warning="reads its {noun} in UTC, but Camunda 7 uses the zone of its JVM: "
         "choose the cluster's time zone, also if it is UTC",
         code=WarningCode.NO_TIME_ZONE,
+    )
+    REPEATED_HOUR = Unwarned(
+        "A daily cron expression runs once when the clocks go back,",
+        "at [the first of the two equal times](../build/camunda7-time-zone.md#when-the-clocks-change). Camunda 7 may "
+        "take the second one, or both.",
+        reason="the zone decides which hour that is, and a model does not show the zone",
     )
     PASSED_CYCLE = Warned(
         "A cycle whose times have all passed gives an incident,",
@@ -353,9 +379,15 @@ class Expressions(Difference):
         place="an element whose pattern has such a class",
         warning="has one of Java's own classes in the pattern {pattern}, which fails here: use a Unicode class",
     )
-    TYPED_VARIABLE = Unwarned(
+    TYPED_VALUE_AS_TEXT = Warned(
         "The result of `getVariableTyped` cannot be written into a text.",
-        "A File's content cannot be read, and `${file}` copies a File, which Camunda 7 turns into Bytes.",
+        "Camunda 7 writes a description of the value and its type.",
+        place="an element that writes it into one",
+        warning="writes the result of {method}() into a text, which is an error here: add .value to it",
+    )
+    FILE_CONTENT = Unwarned(
+        "A File's content cannot be read,",
+        "and `${file}` copies a File, which Camunda 7 turns into Bytes.",
         reason=_DEPENDS_ON_VALUES,
     )
     SPIN_FUNCTION = Unwarned(
@@ -398,10 +430,23 @@ class Decisions(Difference):
         "In Camunda 7, `count` and `list contains` give null for it.",
         reason=_DEPENDS_ON_VALUES,
     )
+    TIME_AS_TEXT = Warned(
+        "A time or a duration in a column of the type `string` is written as FEEL writes it,",
+        "such as `10:00:00` and `P1D`. Camunda 7 writes these as Java does: `10:00` and `PT24H`.",
+        place="a decision in which such a column makes a time or a duration",
+        warning="turns a time or a duration into a text in the column {name}, such as 10:00:00 or P1D, where Camunda 7 "
+        "has 10:00 or PT24H: put it into string(), which is the same in both",
+    )
+    OFFSET_OF_TEXT = Warned(
+        "A text in a column of the type `date` keeps its offset.",
+        "Camunda 7 ignores the offset, and so reads `2027-01-01T10:00:00Z` as 10:00 in the zone of its JVM.",
+        place="a decision in which such a column has a text with an offset, or reads a variable",
+        warning="follows the offset if the date column {name} gets a text such as 2027-01-01T10:00:00Z. "
+        "Camunda 7 ignores it. A Date, or a text without an offset, is the same in both",
+    )
     DETAILS_OF_VALUES = Unwarned(
-        "An emoji has the length 1, and seconds keep their fractions.",
-        "A time from FEEL in a column of the type `string` always shows its seconds. A text in a column of the type "
-        "`date` keeps its offset, which Camunda 7 ignores.",
+        "An emoji has the length 1,",
+        "and seconds keep their fractions.",
         reason=_DEPENDS_ON_VALUES,
     )
     REFUSED_FEEL = Unwarned(

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.languages.bpmn.camunda7.difference_table import Expressions, Variables
 from flowplane_engine.languages.bpmn.problems import shorten
-from flowplane_engine.languages.juel import JuelExpression
+from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 from flowplane_engine.languages.juel.syntax import Kind
 
 if TYPE_CHECKING:
@@ -53,7 +53,15 @@ def list_variable_calls(expressions: Iterable[JuelExpression]) -> Iterator[Varia
 
 def reads_clock(expression: JuelExpression) -> bool:
     """Return whether its value can change although no variable does."""
-    return any(it.kind is Kind.FUNCTION and it.value in ("now", "dateTime") for it in _walk([expression]))
+    return any(_is_function(it, "now", "dateTime") for it in _walk([expression]))
+
+
+def reads_local_time(expressions: Iterable[JuelExpression]) -> bool:
+    """Return whether they use `dateTime()`, or write `now()` into a text."""
+    for node in _walk(expressions):
+        if _is_function(node, "dateTime") or any(_is_function(it, "now") for it in _list_written(node)):
+            return True
+    return False
 
 
 def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]:
@@ -61,6 +69,9 @@ def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]
     for node in _walk(expressions):
         if _reads_execution_id(node):
             yield Variables.EXECUTION_ID.describe()
+        for written in _list_written(node):
+            if written.kind is Kind.METHOD and written.value in TYPED_GETTERS:
+                yield Expressions.TYPED_VALUE_AS_TEXT.describe(method=written.value)
         if node.kind is not Kind.METHOD or len(node.parts) == 1 or node.parts[1].kind is not Kind.LITERAL:
             continue
         argument = node.parts[1].value
@@ -94,6 +105,12 @@ def describe_stored_values(settings: Settings, expressions: list[JuelExpression]
             yield Expressions.CLASS_OF_RESULT.describe(method=node.value, stored="a Date")
 
 
+def _list_written(node: Node) -> tuple[Node, ...]:
+    """Return the parts that a node turns into texts."""
+    is_text_method = node.kind is Kind.METHOD and node.value in ("concat", "toString")
+    return node.parts if is_text_method or node.kind is Kind.TEMPLATE else ()
+
+
 def _has_typed_item(value: Value) -> bool:
     if isinstance(value, list):
         return any(map(_has_typed_item, value))
@@ -119,6 +136,10 @@ def _name_member(node: Node) -> str:
     if node.kind is Kind.PROPERTY and node.parts[1].kind is Kind.LITERAL:
         return str(node.parts[1].value)
     return str(node.value) if node.kind is Kind.METHOD else ""
+
+
+def _is_function(node: Node, *names: str) -> bool:
+    return node.kind is Kind.FUNCTION and node.value in names
 
 
 def _is_name(node: Node, name: str) -> bool:
