@@ -102,6 +102,9 @@ class Definitions:
             else:
                 kind = document.kind(xml)
                 name = _shorten(document.attribute(xml, "name"))
+            if element.behavior is Behavior.AD_HOC_FLOW and element.scope is not None:
+                # The model has no such element, so pages call it by its subprocess.
+                name = _shorten(element.scope.name) or element.scope.id
             flows = json.dumps(incoming.get(element.id, []) if element.incoming else [])
             step = first_step + element.index, event.key, process.id, element.id, name or element.id, kind
             execute("INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (*step, _find_role(element, kind), flows))

@@ -401,6 +401,14 @@ def test_a_secret_that_an_answer_spells_with_escapes_is_masked(scenario, chat, c
     assert shown["messages"][2]["tool_calls"][0]["arguments"] == '{"number": "***'
 
 
+def test_the_history_names_the_variables_of_a_tool_call_after_the_agent(scenario, chat):
+    scenario.begin(agent(chat.script(answer(ASK)), name="Handle the request"))
+
+    variables = scenario.ask(f"instances/{scenario.key}/variables")["items"]
+
+    assert [it["element_name"] for it in variables if it["name"] == "toolCall"] == ["Handle the request"]
+
+
 def test_the_history_shows_the_conversation_to_those_who_may_read_variables(scenario, chat):
     scenario.begin(agent(chat.script(answer(FIND, call("unknown", {})), answer(ASK))))
     path = f"instances/{scenario.key}"
