@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.core.variables.values import own_json, visible_json
+from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX, read_start_form, read_task_form
 from flowplane_engine.languages.bpmn.job_kinds import JobKind
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER
+from flowplane_engine.view.playing.play import find_element
 
 if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import Wait
@@ -68,7 +70,8 @@ class Question:
                 # Without a business key, its correlation key is the instance's own key, which differs in each play.
                 return cls(play.now, (wait.name, wait.business_id))
             case MessageSubscription():
-                return cls(play.now, (wait.name, wait.correlation_key, wait.business_id))
+                address = wait.name, wait.correlation_key, wait.business_id
+                return cls(play.now, (*address, _describe_inbound(find_element(wait))))
             case SignalSubscription():
                 return cls(play.now, (wait.name,))
             case Timer():
@@ -109,7 +112,20 @@ def describe_trigger(start: Element) -> tuple[object, ...]:
     process = start.process
     if (event := start.event) is None:
         return process.start_form_id, read_start_form(process.xml, process.id, process.is_camunda7)
-    return event.type, event.name.text, event.timer.text, event.condition and event.condition.expression.text
+    condition = event.condition and event.condition.expression.text
+    return event.type, event.name.text, event.timer.text, condition, _describe_inbound(start)
+
+
+def _describe_inbound(element: Element) -> dict[str, str] | None:
+    """Return the settings of an inbound connector, which decide whether a message is sent, and with which variables."""
+    return _read_inbound_settings(element.process.xml).get(element.id)
+
+
+@lru_cache(maxsize=64)
+def _read_inbound_settings(file: bytes) -> dict[str, dict[str, str]]:
+    elements = document.parse_xml(file).iter(f"{document.BPMN}*")
+    properties = {document.attribute(it, "id"): document.read_properties(it) for it in elements}
+    return {element_id: it for element_id, it in properties.items() if "inbound.type" in it}
 
 
 @dataclass

@@ -26,6 +26,7 @@ from tests.languages.bpmn.build import (
     when,
 )
 from tests.languages.dmn.build import DISCOUNT, decision_task
+from tests.view.connectors.parts import webhook
 from tests.view.playing.claims import claim
 from tests.view.playing.scenario import PlayScenario
 
@@ -338,6 +339,24 @@ def test_another_form_or_start_trigger_gets_no_verdict():
     assert verdicts(scenario, asking() + b" ", form) == ["same_path"]
     for files in ([asking(), form + b" "], [asking(form="other")], [asking("other")]):
         assert verdicts(scenario, *files) == ["cannot_tell"]
+
+
+@pytest.mark.parametrize("changed", ["ordered", "paid"], ids=["start event", "intermediate event"])
+@pytest.mark.parametrize("setting", ["resultExpression", "activationCondition"])
+def test_a_webhook_with_other_settings_gets_no_verdict(changed, setting):
+    def listening(**settings):
+        first = start("ordered", message("ordered"), extensions=webhook("order", **settings.get("ordered", {})))
+        second = catch("paid", message("paid", "=1"), extensions=webhook("payment", **settings.get("paid", {})))
+        return process(first, second, end())
+
+    scenario = PlayScenario(listening())
+    scenario.publish("ordered")
+    scenario.wait(1)
+    scenario.publish("paid", "1")
+
+    assert verdicts(scenario, listening() + b" ") == ["same_path"]
+    prediction = only(scenario, listening(**{changed: {setting: "=request.body.order"}}))
+    assert (prediction.verdict, prediction.element_id) == ("cannot_tell", changed)
 
 
 def test_a_failure_with_variables_is_replayed_but_not_with_fewer_retries():
