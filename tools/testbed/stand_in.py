@@ -100,6 +100,7 @@ class StandIn:
             with self._opener.open(request, timeout=30) as response:
                 return json.load(response)
         except urllib.error.HTTPError as error:
+            error.close()
             # The object has changed since it was listed, and the next round sees that.
             if method != "GET" and error.code in (404, 409):
                 return None

@@ -253,6 +253,8 @@ def test_a_wake_without_room_names_what_its_zone_lacks(region, own, other, missi
     for zone, (memory_mib, slots) in zip("ab", (own, other), strict=True):
         region.add_machine(zone, memory_mib, slots=slots)
     (sleeper,) = region.add_sleepers("a")
+    # Until the volume is bound, a placeholder without a zone or a disk takes some machine's memory.
+    region.await_room(("", 640))
 
     region.wake(sleeper)
 
@@ -298,7 +300,7 @@ def test_a_refused_pod_neither_passes_nor_fails_the_check_of_its_zone(region):
     backend = region.backend_with({"scheduling": {"nodeSelector": {"pool": "absent"}}})
     with suppress(Temporary):
         backend.find_lacking_zones()
-    wait_until(lambda: checks.get("events", "--field-selector=reason=FailedCreate")["items"])
+    wait_until(lambda: any(event["reason"] == "FailedCreate" for event in checks.get("events")["items"]))
     time.sleep(SCHEDULING_SECONDS + 2)
 
     with pytest.raises(Temporary, match="not tried every zone"):
