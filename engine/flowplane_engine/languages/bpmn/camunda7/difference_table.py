@@ -208,11 +208,13 @@ class Scripts(Difference):
         warning="has a script that removes a variable, which gives an incident if that exists: set it to null instead",
         code=WarningCode.MISSING_IN_WORKER,
     )
-    TYPE_OF_NUMBER = Unwarned(
+    TYPE_OF_NUMBER = Warned(
         "A number from a script has the type of the variable that it replaces,",
         "or else the type that fits its value. In Camunda 7, a copy keeps the type of its original, and a sum with a "
         "Long is a Double. So a small Long that a script copies to a new variable is an Integer here.",
-        reason=_DEPENDS_ON_VALUES,
+        place="a JavaScript task that gives `execution.setVariable` another variable's value",
+        warning="has a script that copies a variable, which makes an Integer of a small Long or a whole Double: "
+        "copy such a number in an output parameter",
     )
 
 
