@@ -23,7 +23,7 @@ def with_page_links(context: template.Context, message: object) -> SafeString:
         words = f"page “{title}”"
         if words in html and (frame := context.get("frame")) and frame.actor.organization_id:
             url = reverse(f"console:{url_name}", query={"organization": frame.actor.organization_id})
-            url = context.get("page_urls", {}).get(url_name, url)
+            url = (context.get("page_urls") or {}).get(url_name, url)
             html = html.replace(words, format_html('page “<a href="{}">{}</a>”', url, title))
     safe = mark_safe(html)  # noqa: S308 - escaped above
     # A note lays out its children side by side.
