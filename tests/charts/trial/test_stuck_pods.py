@@ -176,21 +176,24 @@ def test_a_resumption_keeps_the_earlier_values_while_the_present_ones_are_untrie
 def test_a_corrected_value_heals_every_cluster_that_the_wrong_one_has_reached(
     region, sleepers, awake, reader, cluster, engines, flowplane
 ):
-    # A node that cannot start with its earlier values gets the present ones.
-    reached = [sleepers[1], awake]
-    namespaces = [engines, *(single.namespace for single, _ in reached)]
+    stopped = [*sleepers, awake]
+    unbound, bound, third = (single.namespace for single, _ in stopped)
+    namespaces = [engines, unbound, bound, third]
     claims = list_claims(*namespaces)
-    assert [single.change("suspend") for single, _ in reached] == ["succeeded"] * 2
+    assert [single.change("suspend") for single, _ in stopped] == ["succeeded"] * 3
     region.remove_pool(SECOND)
-    resumes = [reader.api("POST", f"/clusters/{single.id}/resume", {}) for single, _ in reached]
-    poll_slowly(lambda: all(read_template_pool(it) == MISTYPED and list_unscheduled(it) for it in namespaces))
+    resumes = [reader.api("POST", f"/clusters/{single.id}/resume", {}) for single, _ in stopped]
+    # A node that cannot start with its earlier values gets the present ones, unless they are known to lack its zone.
+    poll_slowly(lambda: all(read_template_pool(it) == MISTYPED for it in (engines, unbound, third)))
+    poll_slowly(lambda: all(map(list_unscheduled, namespaces)))
+    assert read_template_pool(bound) == SECOND
     region.add_pool(SECOND)
 
     region.select_pool(SECOND)
 
     poll_slowly(lambda: list_ready_pools(engines) == [SECOND] * 3)
-    assert [reader.wait_for_operation(it)["state"] for it in resumes] == ["succeeded"] * 2
-    assert all(single.client.has_instance(key) for single, key in reached)
+    assert [reader.wait_for_operation(it)["state"] for it in resumes] == ["succeeded"] * 3
+    assert all(single.client.has_instance(key) for single, key in stopped)
     reader.wait_for_phase(cluster.removeprefix("/clusters/"), "healthy")
     assert list_claims(*namespaces) == claims
     poll_slowly(lambda: "settings" not in list_alerts(flowplane))
