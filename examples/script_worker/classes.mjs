@@ -7,6 +7,8 @@ const PRIMITIVES = { Z: "Boolean", S: "Short", I: "Integer", J: "Long", F: "Floa
 
 // The Java class of each collection that a variable or a constructor has given.
 export const classNames = new WeakMap();
+// The collections that have got the class of their items from another.
+const copies = new WeakSet();
 
 export function needsClass(className) {
   return NOT_IN_JSON.test(className ?? "");
@@ -28,37 +30,57 @@ export function listArguments(className = "") {
   return found.filter(Boolean);
 }
 
-function listCollections(collection) {
-  return Object.values(collection).filter((item) => item !== null && typeof item === "object");
-}
-
 export function recordClasses(collection, className) {
   classNames.set(collection, className);
   const itemClass = listArguments(className).at(-1);
-  if (needsClass(itemClass)) for (const item of listCollections(collection)) recordClasses(item, itemClass);
+  if (!needsClass(itemClass)) return;
+  for (const item of Object.values(collection)) {
+    if (item !== null && typeof item === "object") recordClasses(item, itemClass);
+  }
 }
 
 // Call this before a collection gets the items of another.
 export function inheritClasses(target, source) {
   const sourceClass = classNames.get(source);
-  if (!needsClass(sourceClass)) return;
-  const wanted = listArguments(sourceClass).join();
   const targetClass = classNames.get(target);
-  if (listArguments(targetClass).join() === wanted) return;
+  const wanted = listArguments(sourceClass).join();
+  if (!wanted || listArguments(targetClass).join() === wanted) return;
+  if (!needsClass(sourceClass) && !needsClass(targetClass)) return;
   if (!targetClass?.startsWith("java.util.") || Object.keys(target).length) {
     throw new Unsupported(`The items of a ${sourceClass} would lose their class among other items.`);
   }
   classNames.set(target, `${targetClass.replace(/<.*/, "")}<${wanted}>`);
+  copies.add(target);
 }
 
-// Call this before a collection is stored with this class.
-export function checkClasses(collection, className) {
+function fitsClass(item, className) {
+  if (/Short|Long|BigInteger/.test(className)) return Number.isInteger(item);
+  return typeof item === (/Float|Double|BigDecimal/.test(className) ? "number" : "string");
+}
+
+// Returns the class of the single values in a collection if an item that leaves it would lose that class, or "".
+export function findFragileClass(className) {
   const itemClass = listArguments(className).at(-1);
-  for (const item of listCollections(collection)) {
-    const ownClass = classNames.get(item);
-    if (needsClass(ownClass) && listArguments(ownClass).join() !== listArguments(itemClass).join()) {
-      throw new Unsupported(`A ${ownClass} would lose its class in another collection. Give it a variable of its own.`);
+  if (itemClass) return findFragileClass(itemClass);
+  // A Double with a fraction stays one.
+  return needsClass(className) && className !== "java.lang.Double" ? className : "";
+}
+
+// Call this before a collection is stored with this class. `fragileClasses` are those of the collections that were read.
+export function checkClasses(collection, className, fragileClasses) {
+  const itemClass = listArguments(className).at(-1);
+  for (const item of Object.values(collection).filter((each) => each !== null)) {
+    if (typeof item === "object") {
+      const ownClass = classNames.get(item);
+      if (needsClass(ownClass) && listArguments(ownClass).join() !== listArguments(itemClass).join()) {
+        throw new Unsupported(`A ${ownClass} would lose its class in another collection. Give it a variable of its own.`);
+      }
+      checkClasses(item, itemClass, fragileClasses);
+    } else if (copies.has(collection) && needsClass(itemClass) && !fitsClass(item, itemClass)) {
+      throw new Unsupported(`A copy of a collection of ${itemClass} cannot hold other values.`);
+    } else if (!itemClass) {
+      const lost = fragileClasses.find((each) => fitsClass(item, each));
+      if (lost) throw new Unsupported(`A new collection may have lost the class ${lost}. Copy the whole one, and change that.`);
     }
-    checkClasses(item, itemClass);
   }
 }

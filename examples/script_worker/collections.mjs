@@ -2,6 +2,7 @@
 // Each is still an array or an object, so `list[0]` and `map.key` work, and so does JSON.stringify.
 import { types } from "node:util";
 import { classNames, inheritClasses, listArguments, recordClasses } from "./classes.mjs";
+import { Unsupported } from "./unsupported.mjs";
 
 function isObject(value) {
   return value !== null && typeof value === "object";
@@ -125,6 +126,15 @@ function readArguments(collection) {
   return listArguments(classNames.get(collection));
 }
 
+// JSON has each key as a text.
+function listKeys(map) {
+  const keys = Object.keys(map);
+  if (!/^java\.lang\.(Short|Integer|Long)$/.test(readArguments(map).at(0))) return keys;
+  const inexact = keys.find((key) => !Number.isSafeInteger(Number(key)));
+  if (inexact) throw new Unsupported(`The key ${inexact} is not exact in JavaScript.`);
+  return keys.map(Number);
+}
+
 export class MapEntry {
   #map;
   #key;
@@ -151,17 +161,12 @@ export class JavaMap {
   size() { return Object.keys(this).length; }
   isEmpty() { return Object.keys(this).length === 0; }
   equals(other) { return areEqual(this, other); }
+  keySet() { return copyView(JavaSet, listKeys(this), readArguments(this).at(0)); }
   values() { return copyView(JavaList, Object.values(this), readArguments(this).at(-1)); }
-  entrySet() { return copyView(JavaSet, Object.keys(this).map((key) => new MapEntry(this, key))); }
-  forEach(visit) { for (const [key, value] of Object.entries(this)) visit(key, value); }
+  entrySet() { return copyView(JavaSet, listKeys(this).map((key) => new MapEntry(this, key))); }
+  forEach(visit) { for (const key of listKeys(this)) visit(key, this[key]); }
   clear() { for (const key of Object.keys(this)) delete this[key]; }
   toString() { return `{${Object.entries(this).map(([key, value]) => `${key}=${value}`).join(", ")}}`; }
-
-  keySet() {
-    const [keyClass] = readArguments(this);
-    const areNumbers = /^java\.lang\.(Short|Integer|Long)$/.test(keyClass);
-    return copyView(JavaSet, Object.keys(this).map(areNumbers ? Number : String), keyClass);
-  }
 
   putAll(other) {
     inheritClasses(this, other);

@@ -1,7 +1,7 @@
 // Converts between Camunda 7's typed variables and a script's values.
 import { types } from "node:util";
 import { Variables } from "camunda-external-task-client-js";
-import { checkClasses, classNames, needsClass } from "./classes.mjs";
+import { checkClasses, classNames, findFragileClass, needsClass } from "./classes.mjs";
 import { JavaList, JavaSet, parseCollection } from "./collections.mjs";
 import { Unsupported } from "./unsupported.mjs";
 
@@ -65,6 +65,7 @@ export class TaskVariables {
   // A script can change a list or an object in place, so each is kept with the JSON that it had when it was read.
   #readValues = new Map();
   #setValues = new Map();
+  #fragileClasses = [];
 
   constructor(fetched) {
     this.#fetched = new Map(Object.entries(fetched));
@@ -109,6 +110,8 @@ export class TaskVariables {
     if (typeof parsed !== "object" && needsClass(valueInfo.objectTypeName)) {
       throw new Unsupported(`The script worker has no class ${valueInfo.objectTypeName}.`);
     }
+    const fragileClass = findFragileClass(valueInfo.objectTypeName);
+    if (fragileClass) this.#fragileClasses.push(fragileClass);
     return parsed;
   }
 
@@ -125,7 +128,9 @@ export class TaskVariables {
       changes.setTyped(name, { type: "json", value: json });
     } else {
       const objectTypeName = classNames.get(value) ?? nameClass(value);
-      checkClasses(value, objectTypeName);
+      // What a variable had when it was read cannot have come from another.
+      const isFetched = value === this.#readValues.get(name)?.value;
+      checkClasses(value, objectTypeName, isFetched ? [] : this.#fragileClasses);
       changes.setTyped(name, { type: "object", value: json, valueInfo: { objectTypeName, serializationDataFormat: "application/json" } });
     }
   }

@@ -26,6 +26,9 @@ GIVEN |= {
     ),
     "ids": typed("Object", "[7,8]", objectTypeName=LONGS, **AS_JSON),
     "byId": typed("Object", '{"7":[8]}', objectTypeName=f"java.util.HashMap<java.lang.Long,{LONGS}>", **AS_JSON),
+    "byHugeId": typed(
+        "Object", f'{{"{2**53 + 1}":"a"}}', objectTypeName="java.util.HashMap<java.lang.Long,java.lang.String>", **AS_JSON
+    ),
     "price": typed("Object", "1.5", objectTypeName="java.math.BigDecimal", **AS_JSON),
     "tags": typed("Object", '["x"]', objectTypeName="java.util.LinkedHashSet", **AS_JSON),
 }
@@ -127,6 +130,10 @@ def test_a_script_throws_a_bpmn_error(api):
         ),
         ("names.addAll(ids)", "would lose their class"),
         ('var all = new java.util.HashMap(); all.put("ids", ids); all', "would lose its class"),
+        ("var some = new java.util.ArrayList(); some.add(ids.get(0)); some", "may have lost the class java.lang.Long"),
+        ("ids.filter(function (id) { return id > 7 })", "may have lost the class java.lang.Long"),
+        ('var all = new java.util.ArrayList(ids); all.add("x"); all', "cannot hold other values"),
+        ("byHugeId.keySet().size()", "not exact"),
         ("price", "no class java.math.BigDecimal"),
         ("0 / 0", "NaN"),
         ("new Set([1])", "cannot hold"),
@@ -141,6 +148,7 @@ def test_a_script_that_fails_gets_an_incident_and_sets_nothing(api, script, mess
 
 # Each is the body of a function. Its result and its changes of the variables are compared.
 SAME_SCRIPTS = [
+    "var key = byId.entrySet().iterator().next().getKey(); return [typeof key, byId.keySet().contains(key)]",
     'execution.setVariable("usual", 9); return [usual, execution.getVariable("usual")]',
     'execution.setVariable("names", "none"); names.add("c"); return [names, execution.getVariable("names")]',
     'try { JSON.parse("{") } catch (error) { return ["caught"] }',
