@@ -177,5 +177,8 @@ def show_sizes(actor: Actor, form: BaseForm, return_to: str, resized: Any = None
     query = {"organization": str(actor.organization), "next": back}
     plans_url = reverse("console:plan", query=query)
     checkout_url = reverse("console:plan_change", query={"plan": offers.quota.plan, **query})
-    page_urls = {"plan": plans_url, "billing_payment": checkout_url, "billing_details": checkout_url}
+    page_urls = {"plan": plans_url}
+    # These pages also lift a suspension or a closure for debt, which the checkout does not.
+    if not actor.suspension_reason and not actor.is_closing:
+        page_urls |= {"billing_payment": checkout_url, "billing_details": checkout_url}
     return {"size_offers": offers, "chooser": chooser, "plans_url": plans_url, "page_urls": page_urls}

@@ -13,7 +13,8 @@ from billing.entitlements import plan_of
 from billing.models import BillingAccount, Payer, Plan, Subscription
 from provisioning.models import Cluster
 from provisioning.services import buying
-from tenants.models import AuditEvent, MailKind, OutgoingMail
+from tenants.errors import DEBT_REASON
+from tenants.models import AuditEvent, MailKind, Organization, OutgoingMail
 from tests.billing.rows import make_price_book
 from tests.conftest import WebClient
 from tests.console.pages import PASSWORD, page, text_of
@@ -210,6 +211,16 @@ def test_a_refusal_for_lack_of_a_card_leads_through_the_checkout_and_back_to_the
     poll = client.get(waiting.redirect_chain[-1][0], headers={"HX-Request": "true"})
 
     assert poll["HX-Redirect"] == "/clusters/new?size=small&name=tills&stage=dev"
+
+
+def test_a_refusal_for_a_debt_leads_to_the_payments_and_not_to_the_checkout(payer, browser):
+    client = browser(payer)
+    values = client.get("/clusters/new?name=tills&size=small").context["form"].read_values()
+    Organization.objects.update(suspension_reason=DEBT_REASON)
+
+    refusal = client.post(page("cluster_preview"), {name: it for name, it in values.items() if it}).text
+
+    assert find_link(refusal, "Payment").startswith(page("billing_payment"))
 
 
 def test_a_refusal_for_lack_of_memory_leads_to_the_plans_and_back_to_the_form(payer, browser):
