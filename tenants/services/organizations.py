@@ -229,7 +229,7 @@ def _refuse_owner(membership: Membership) -> None:
 
 
 def _refuse_unconfirmed(new_owner: User, organization_id: UUID, advice: str, *, field: str) -> None:
-    # No provider stands between an owner's password and the organization.
+    # An owner's account cannot be replaced, so the decision on it comes first.
     if organization_id in new_owner.unconfirmed_organization_ids:
         raise InvalidMember(
             f"Somebody else may have had the account of {new_owner.email} before. {advice}", field=field
