@@ -8,7 +8,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import count
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.objects.names import COMPONENT, WAKE_AT, labels_of, namespace_of
@@ -62,27 +62,37 @@ class Region:
 
     def add_sleepers(self, zone: str, number: int = 1, memory_mib: int = 640, storage_class: str = DISKS) -> list[str]:
         """Return their namespaces."""
-        return [self._add_sleeper(zone, memory_mib, storage_class) for _ in range(number)]
+        cluster_ids = [uuid4() for _ in range(number)]
+        namespaces = [namespace_of(cluster_id) for cluster_id in cluster_ids]
+        for namespace in namespaces:
+            self._add_volume(namespace, zone, storage_class)
+        for cluster_id, namespace in zip(cluster_ids, namespaces, strict=True):
+            # A real sleeper has run before. Without a bound volume, it would get a placeholder in no zone at first.
+            wait_until(partial(self._is_bound, namespace))
+            self._add_stateful_set(cluster_id, memory_mib)
+        return namespaces
 
-    def _add_sleeper(self, zone: str, memory_mib: int, storage_class: str) -> str:
-        cluster_id = uuid4()
-        namespace = namespace_of(cluster_id)
+    def _add_volume(self, namespace: str, zone: str, storage_class: str) -> None:
         self.create("namespace", {"metadata": {"name": namespace}})
-        spec = deepcopy(self.stateful_set["spec"]) | {"replicas": 0}
-        pod = spec["template"]["spec"]
-        pod |= {"nodeSelector": {"pool": self.pool}, "serviceAccountName": "default"}
-        pod["containers"][0]["resources"] = {"requests": {"memory": f"{memory_mib}Mi", "cpu": "200m"}}
         metadata = {"name": "data-engine-0", "namespace": namespace, "labels": {PREPARED: "true"}}
         binding = {"volumeName": namespace, "storageClassName": storage_class}
-        claim = {"metadata": metadata, "spec": spec["volumeClaimTemplates"][0]["spec"] | binding}
+        claim = {"metadata": metadata, "spec": self.stateful_set["spec"]["volumeClaimTemplates"][0]["spec"] | binding}
         # The volume comes first, or its claim would wait for the controller's next round.
         disk = describe_disk(namespace, zone, claim, storage_class)
         disk["metadata"]["labels"] = {PREPARED: "true"}
         self.create("pv", disk)
         self.create("pvc", claim, namespace)
+
+    def _is_bound(self, namespace: str) -> bool:
+        return bool(self.cluster.inside(namespace).get("pvc/data-engine-0")["status"]["phase"] == "Bound")
+
+    def _add_stateful_set(self, cluster_id: UUID, memory_mib: int) -> None:
+        spec = deepcopy(self.stateful_set["spec"]) | {"replicas": 0}
+        pod = spec["template"]["spec"]
+        pod |= {"nodeSelector": {"pool": self.pool}, "serviceAccountName": "default"}
+        pod["containers"][0]["resources"] = {"requests": {"memory": f"{memory_mib}Mi", "cpu": "200m"}}
         metadata = {"name": "engine", "labels": labels_of(cluster_id, "engine"), "annotations": {WAKE_AT: FAR_AWAY}}
-        self.create("statefulset", {"metadata": metadata, "spec": spec}, namespace)
-        return namespace
+        self.create("statefulset", {"metadata": metadata, "spec": spec}, namespace_of(cluster_id))
 
     def change_pod(self, sleeper: str, change: Callable[[dict], object]) -> None:
         """Change the pod that a wake will start."""
@@ -90,8 +100,6 @@ class Region:
 
     def wake(self, sleeper: str) -> Pod:
         """Let a sleeper be due, and return its pod once the waker has started it."""
-        claim = partial(self.cluster.inside(sleeper).get, "pvc/data-engine-0")
-        wait_until(lambda: claim()["status"]["phase"] == "Bound")
         self.patch(sleeper, "statefulset/engine", {"metadata": {"annotations": {WAKE_AT: "1"}}})
         wait_until(lambda: self.list_engines(sleeper))
         return self.list_engines(sleeper)[0]

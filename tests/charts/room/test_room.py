@@ -253,8 +253,6 @@ def test_a_wake_without_room_names_what_its_zone_lacks(region, own, other, missi
     for zone, (memory_mib, slots) in zip("ab", (own, other), strict=True):
         region.add_machine(zone, memory_mib, slots=slots)
     (sleeper,) = region.add_sleepers("a")
-    # Until the volume is bound, a placeholder without a zone or a disk takes some machine's memory.
-    region.await_room(("", 640))
 
     region.wake(sleeper)
 
@@ -277,7 +275,6 @@ def test_values_are_found_to_lack_a_sleepers_zone_until_their_pool_has_a_machine
     region.add_machine("y", 3000)
     region.add_machine("x", 3000, pool="second")
     sleepers = [*region.add_sleepers("x"), *region.add_sleepers("y")]
-    wait_until(lambda: all(region.cluster.get(f"pv/{it}")["status"]["phase"] == "Bound" for it in sleepers))
     reached, stranded = map(cluster_of_namespace, sleepers)
     backend = region.backend_with({"scheduling": {"nodeSelector": {"pool": "second"}}})
 
@@ -292,7 +289,6 @@ def test_values_are_found_to_lack_a_sleepers_zone_until_their_pool_has_a_machine
 def test_a_refused_pod_neither_passes_nor_fails_the_check_of_its_zone(region):
     region.add_machine("z", 3000)
     (sleeper,) = region.add_sleepers("z")
-    wait_until(lambda: region.cluster.get(f"pv/{sleeper}")["status"]["phase"] == "Bound")
     region.cluster.kubectl("delete", "namespace", ZONE_CHECKS, "--ignore-not-found")
     region.cluster.kubectl("create", "namespace", ZONE_CHECKS)
     checks = region.cluster.inside(ZONE_CHECKS)
