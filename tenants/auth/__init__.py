@@ -172,6 +172,7 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
         limits=membership.effective_limits if membership else None,
         is_closing=is_closing,
         is_confined=is_confined,
+        proven_membership_ids=gate.proven_membership_ids(request),
         suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from django.conf import settings
 from django.http import HttpRequest
-from django.urls import reverse
 from rest_framework.request import Request
 
 from tenants.auth import required_factor
 from tenants.errors import CompanyAddressRequired, ProviderRequired, RequirementUnmet, SignInNeeded
 from tenants.models import Membership
 from tenants.roles import Role
+from tenants.services.federation.company_addresses import ask_for_proof
 from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
 from tenants.services.federation.identity_providers import blank_provider
 
@@ -53,12 +52,12 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
 
 def record_proven_address(request: HttpRequest, membership: Membership) -> None:
     """Let this session open a membership whose account is unconfirmed."""
-    request.session[_PROVEN_ADDRESSES_KEY] = sorted({*_proven_memberships(request), str(membership.pk)})
+    request.session[_PROVEN_ADDRESSES_KEY] = sorted({*proven_membership_ids(request), str(membership.pk)})
 
 
-def _proven_memberships(request: HttpRequest | Request) -> list[str]:
-    proven: list[str] = getattr(request, "session", {}).get(_PROVEN_ADDRESSES_KEY, [])
-    return proven
+def proven_membership_ids(request: HttpRequest | Request) -> frozenset[str]:
+    """Return the memberships whose mailed link this session has opened."""
+    return frozenset(getattr(request, "session", {}).get(_PROVEN_ADDRESSES_KEY, []))
 
 
 def _unmet_provider(membership: Membership) -> ProviderRequired | None:
@@ -74,11 +73,6 @@ def _unmet_provider(membership: Membership) -> ProviderRequired | None:
 
 
 def _unmet_address(request: HttpRequest | Request, membership: Membership) -> CompanyAddressRequired | None:
-    if not membership.is_account_unconfirmed or str(membership.pk) in _proven_memberships(request):
+    if not membership.is_account_unconfirmed or str(membership.pk) in proven_membership_ids(request):
         return None
-    return CompanyAddressRequired(
-        f"Somebody else may have had your account before. Until the owner of “{membership.organization.name}” has "
-        "reviewed it, a password or passkey alone does not open that organization.",
-        url=f"{settings.PUBLIC_URL}{reverse('company_address', args=[membership.pk])}",
-        action="Prove your company address",
-    )
+    return ask_for_proof(membership, "open that organization")

@@ -4,9 +4,10 @@ from datetime import timedelta
 
 import pytest
 
-from tenants.models import Domain, Login, MailKind, Membership, OutgoingMail, ScimUser
+from tenants.models import Domain, Login, MailKind, Membership, OutgoingMail, ScimUser, User
 from tenants.services.accounts import make_primary
 from tenants.tokens import address_links
+from tests.closing.steps import unzip
 from tests.conftest import WebClient, set_role
 from tests.sign_in.hosted_providers import entra_id, hire, sign_in_at
 from tests.sign_in.shared_accounts import (
@@ -163,3 +164,57 @@ def test_an_owner_confirms_their_own_account_only_after_the_link(alice, acorn, c
 
     assert list_marked() == []
     assert get_members(sign_in_as_leaver(), acorn).status_code == 200
+
+
+def close_by_rest(client):
+    response = client.post("/api/v1/me/closure", {"typed_name": ADA}, content_type="application/json")
+    set_role("flowplane_system")
+    return response
+
+
+@pytest.mark.parametrize(("method", "path"), [("post", "/accounts/export"), ("get", "/api/v1/me/export")])
+def test_the_export_with_the_members_audit_events_needs_the_link(method, path, marked):
+    leaver, holder = sign_in_as_leaver(), sign_in_as_leaver()
+    visit(holder, ask_for_link(holder, member())[1])
+
+    refusal = visit(leaver, path, method)
+
+    assert refusal.status_code == 403
+    assert page_of(member()) in refusal.text
+    export = unzip(getattr(holder, method)(path).getvalue())
+    assert [row["user__email"] for row in export["memberships"]] == [ADA]
+
+
+def test_closing_the_account_needs_the_link(acorn, marked):
+    leaver, holder = sign_in_as_leaver(), sign_in_as_leaver()
+    visit(holder, ask_for_link(holder, member())[1])
+
+    page = visit(leaver, "/accounts/close")
+    refusal = close_by_rest(leaver)
+
+    assert (page.status_code, page_of(member()) in page.text) == (403, True)
+    assert refusal.json()["code"] == "company_address_required"
+    assert get_members(holder, acorn).status_code == 200
+    assert close_by_rest(holder).status_code == 201
+    assert User.objects.get(email=ADA).closes_at
+
+
+def test_the_link_leads_back_to_the_export_while_the_account_is_being_closed(marked):
+    first = sign_in_as_leaver()
+    _, link = ask_for_link(first, member())
+    visit(first, link)
+    close_by_rest(first)
+    second = sign_in_as_leaver()
+
+    page = visit(second, link)
+
+    assert (page.status_code, "Export account" in text_of(page)) == (200, True)
+    assert unzip(second.post("/accounts/export").getvalue())["account"]
+
+
+def test_the_mail_breaks_no_line_within_a_sentence(marked):
+    visit(sign_in_as_leaver(), page_of(member()), "post")
+
+    (mail,) = [it for it in deliver_all() if "company-address" in it.body]
+
+    assert "They cannot open your organization without this link." in mail.body

@@ -48,6 +48,8 @@ def prove_address(request: HttpRequest, actor: Actor, membership_id: UUID) -> Ht
     if is_proven:
         gate.record_proven_address(request, member)
     if is_proven or not member.is_account_unconfirmed:
+        if member.user.closes_at:  # it opens no organization any more, so the link was for the export
+            return redirect("console:account_close")
         switch_organization(request, member.organization_id)
         return redirect("console:home")
     if request.method == "POST":

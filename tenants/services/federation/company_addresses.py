@@ -7,11 +7,16 @@ from __future__ import annotations
 
 from uuid import UUID
 
+from django.conf import settings
 from django.core.cache import cache
 from django.db import transaction
+from django.urls import reverse
 
 from common.errors import Conflict, NotFound
+from tenants.actor import Actor
+from tenants.errors import CompanyAddressRequired
 from tenants.models import MailKind, Membership, ScimUser
+from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.recovery import confirmed_addresses
 from tenants.scoping import acting_as, acting_in
 from tenants.services.federation.domains import is_verified_address
@@ -19,6 +24,31 @@ from tenants.services.mails import queue_mail
 
 # The earlier holder can ask for mails too. Each link also works for the member, so that locks nobody out.
 _PAUSE_SECONDS = 300
+
+
+def ask_for_proof(member: Membership, refused: str) -> CompanyAddressRequired:
+    """Return the error that leads to the link. `refused` is what a password does not do, such as "open it"."""
+    return CompanyAddressRequired(
+        f"Somebody else may have had your account before. Until the owner of “{member.organization.name}” has "
+        f"reviewed it, a password or passkey alone does not {refused}.",
+        url=f"{settings.PUBLIC_URL}{reverse('company_address', args=[member.pk])}",
+        action="Prove your company address",
+    )
+
+
+@transaction.atomic
+def list_unconfirmed_memberships(user_id: UUID) -> list[Membership]:
+    """Return the user's memberships in the organizations in which the account is unconfirmed."""
+    with acting_as(user_id):
+        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user_id=user_id)
+        return list(marked.select_related("organization").order_by("created_at"))
+
+
+def require_proven_addresses(actor: Actor, refused: str) -> None:
+    """Guard an action on the account that reaches into all of its organizations. Raises `CompanyAddressRequired`."""
+    for member in list_unconfirmed_memberships(UUID(actor.principal_id)):
+        if str(member.pk) not in actor.proven_membership_ids:
+            raise ask_for_proof(member, refused)
 
 
 @transaction.atomic

@@ -15,13 +15,12 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, MailKind, Membership, ScimUser, User
-from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.recovery import LEAVING, confirmed_addresses
 from tenants.roles import Permission
-from tenants.scoping import acting_as, acting_in
+from tenants.scoping import acting_in
 from tenants.services.address_reuse import create_stand_in, free_address
 from tenants.services.federation.addresses import claim_account
-from tenants.services.federation.company_addresses import find_company_address
+from tenants.services.federation.company_addresses import find_company_address, list_unconfirmed_memberships
 from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
@@ -104,10 +103,7 @@ def require_usable_as_primary(*, user_id: UUID, address: str) -> None:
     Raises:
         Conflict: the account is unconfirmed in an organization that has not verified the address's domain.
     """
-    with acting_as(user_id):
-        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user_id=user_id)
-        members = list(marked.select_related("organization"))
-    for member in members:
+    for member in list_unconfirmed_memberships(user_id):
         with acting_in(member.organization_id):
             is_own_domain = is_verified_address(member.organization_id, address)
         if not is_own_domain:
