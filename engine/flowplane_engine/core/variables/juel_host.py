@@ -23,7 +23,15 @@ if TYPE_CHECKING:
     from flowplane_engine.core.variables.open_variables import OpenScopes
     from flowplane_engine.languages.bpmn.graph import Element
 
-_TASK_DATES: Final = {"dueDate": "dueDate", "followUpDate": "followUpDate", "createTime": "creationDate"}
+# The attribute and the type of each property that is in a task's headers. A replay restores these attributes.
+TASK_PROPERTIES: Final = {
+    "assignee": ("assignee", ""),
+    "priority": ("priority", ""),
+    "name": ("name", ""),
+    "dueDate": ("dueDate", "Date"),
+    "followUpDate": ("followUpDate", "Date"),
+    "createTime": ("creationDate", "Date"),
+}
 _KEY_PROPERTIES: Final = ("id", "executionId", "activityInstanceId", "processInstanceId")
 
 
@@ -121,12 +129,14 @@ class JuelHost:
         """See `Host`."""
         if owner == "externalTask" and self.external_task and name in self.external_task:
             return self.external_task[name]
-        if name in _TASK_DATES:
-            return Stored(join(read_attribute(self.task_headers, _TASK_DATES[name])), "Date")
-        if name in ("assignee", "priority"):
-            return Stored(join(read_attribute(self.task_headers, name)))
         instance = self.instance
         element = instance.element
+        if name in TASK_PROPERTIES:
+            attribute, type_name = TASK_PROPERTIES[name]
+            value = read_attribute(self.task_headers, attribute)
+            if name == "name":
+                value = value or element.name or None
+            return Stored(join(value), type_name)
         texts = {
             "id": name_task(instance, self.task_key) if owner == "task" else name_execution(instance),
             "executionId": name_execution(instance),
@@ -138,7 +148,6 @@ class JuelHost:
             "currentActivityId": (self.element or element).id,
             "taskDefinitionKey": element.id,
             "currentActivityName": (self.element or element).name,
-            "name": read_attribute(self.task_headers, "name") or element.name,
             "currentTransitionId": self.flow_id,
             "eventName": self.event_name,
             "tenantId": self.tenant_id,

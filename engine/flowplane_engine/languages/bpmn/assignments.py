@@ -75,6 +75,7 @@ _ATTRIBUTES: Final[dict[str, tuple[Callable[[str], Any], Any]]] = {
     "name": (str, None),
     "description": (str, None),
 }
+ATTRIBUTE_NAMES: Final = frozenset(_ATTRIBUTES)
 
 
 def read_attribute(headers: dict[str, str], name: str) -> Any:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.variables.juel_host import TASK_PROPERTIES
 from flowplane_engine.languages.variable_json import join
-from flowplane_engine.languages.variable_types import attach_types, fits_type
+from flowplane_engine.languages.variable_types import attach_types
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.playing.replaced_values import choose_stand_in
 from flowplane_engine.view.queries.step_details.variables import VariableHistory
 
 if TYPE_CHECKING:
@@ -50,9 +54,18 @@ SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code
     worker
 FROM jobs WHERE {_IN_TREE} ORDER BY key"""
 _FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {_IN_TREE} AND outcome = 'failed'"
-_TASK_ATTRIBUTES: Final = ("assignee", "dueDate", "followUpDate", "priority")
+# All that an expression can read of a task is replayed, except the time of its creation, which no client can change.
+_TASK_ATTRIBUTES: Final = [attribute for attribute, _ in TASK_PROPERTIES.values() if attribute != "creationDate"]
+_TASK_COLUMNS: Final = {
+    "assignee": "assignee",
+    "dueDate": "due",
+    "followUpDate": "follow_up",
+    "priority": "priority",
+    "name": "name",
+}
 _TASKS: Final = f"""
-SELECT owner, ended, assignee, due, follow_up, priority FROM user_tasks
+SELECT owner, ended, {", ".join(_TASK_COLUMNS[it] for it in _TASK_ATTRIBUTES)}
+FROM user_tasks LEFT JOIN task_names USING (key)
 WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"""
 _INCIDENTS: Final = f"""
 SELECT owner, reason, ended_at, EXISTS (SELECT 1 FROM incident_jobs j WHERE j.key = n.key)
@@ -181,29 +194,33 @@ class Recording:
         `typed_scopes` are the element instances of Camunda 7's models, whose variables have types.
         """
         values: dict[str, msgspec.Raw] = {}
-        types = {}
+        types: dict[str, str] = {}
+        replaces = False
         for write in writes:
             if (written := self._histories[write.number].read_written(write)) is None:
                 raise Unknown(_INCOMPLETE)
             for name, value in written.items():
                 if values.setdefault(name, value) != value:
                     return None
-                # The history has only the type of a variable's last value.
-                type_name = self._types.get((write.scope, name))
-                if type_name and fits_type(bytes(value), type_name):
+                type_name = self._types.get((write.scope, name), "")
+                if type_name or write.scope in typed_scopes:
+                    numbers = self._write_numbers[write.scope, name]
+                    replaces |= write.number != numbers[0]
+                    if write.number != numbers[-1]:
+                        type_name = choose_stand_in(bytes(value), type_name)
+                if type_name:
                     types[name] = type_name
-                elif write.scope in typed_scopes and _may_need_type(bytes(value)) and self._is_replaced(write, name):
-                    raise Unknown(_INCOMPLETE)
-        return attach_types(join(values), types) if types else join(values)
+        # Without attached types, a value would keep the stand-in of the one that it replaces.
+        return attach_types(join(values), types) if types or replaces else join(values)
 
-    def _is_replaced(self, write: Write, name: str) -> bool:
-        later = (it for it in self.writes if it.scope == write.scope and it.number > write.number)
-        return any(name in it.read_values() for it in later)
-
-
-def _may_need_type(value: bytes) -> bool:
-    """Return whether JUEL may treat a value otherwise than its JSON suggests."""
-    return value.startswith((b"{", b"[")) or (value != b"null" and fits_type(value, "Date"))
+    @cached_property
+    def _write_numbers(self) -> dict[tuple[int, str], list[int]]:
+        """The writes of each variable in their order."""
+        numbers = defaultdict(list)
+        for write in self.writes:
+            for name in self._histories[write.number].list_written(write):
+                numbers[write.scope, name].append(write.number)
+        return numbers
 
 
 def find_ended(

@@ -15,7 +15,7 @@ from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident, Job, Timer
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.languages.bpmn.agent_settings import BUILT_IN_WORKER
-from flowplane_engine.languages.bpmn.assignments import read_attribute
+from flowplane_engine.languages.bpmn.assignments import MAX_TEXT_LENGTHS, read_attribute
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.feel.chance import CHANCE
@@ -23,7 +23,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.view.playing.clues import list_clues
 from flowplane_engine.view.playing.play import Action, Answer, Play
 from flowplane_engine.view.playing.recordings import Unknown
-from flowplane_engine.view.playing.scripts import BY_KEY, Move, Question, Script, digest_addressed
+from flowplane_engine.view.playing.scripts import BY_KEY, BY_TYPE, Move, Question, Script, digest_addressed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -117,6 +117,7 @@ class _Attempt:
         self._elements = elements
         self._guesses = guesses
         self._read_keys = CHANCE.read_keys
+        self._read_unknown_types = CHANCE.read_unknown_types
         root = recording.steps[0]
         start = elements[recording.steps[1].key] if len(recording.steps) > 1 else elements[root.key].start
         process = elements[root.key].process
@@ -323,6 +324,8 @@ class _Attempt:
         play = self.play
         if CHANCE.read_keys != self._read_keys:
             raise Unknown(BY_KEY)
+        if CHANCE.read_unknown_types != self._read_unknown_types:
+            raise Unknown(BY_TYPE)
         known = len(self._recorded_keys)
         for step, recorded in zip(play.steps[known:], self._recording.steps[known : len(play.steps)], strict=False):
             parent = self._recorded_keys.get(step.parent.key) if step.parent else 0
@@ -384,7 +387,10 @@ class _Attempt:
 def _list_changes(task: Job, attributes: dict[str, str | int | None]) -> dict[str, str]:
     """Return the recorded attributes that a user task does not have yet; "" removes one."""
     headers = decode_headers(task.headers)
-    changed = {name: it for name, it in attributes.items() if it != read_attribute(headers, name)}
+    present = {name: read_attribute(headers, name) for name in attributes}
+    # The history has only the start of a longer text, which only a model can have computed.
+    present |= {name: present[name][:limit] for name, limit in MAX_TEXT_LENGTHS.items() if present.get(name)}
+    changed = {name: it for name, it in attributes.items() if it != present[name]}
     return {name: "" if it is None else str(it) for name, it in changed.items()}
 
 

@@ -1,9 +1,13 @@
 """A replay says what recorded instances would do with other files, and says so when it cannot know."""
 
+import json
+
 import pytest
 from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
 from flowplane_engine.core.records.requests import ClusterVariable
+from flowplane_engine.languages.bpmn.assignments import ATTRIBUTE_NAMES
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.languages.juel.methods import METHODS
 from tests.core.camunda7 import build as camunda7
 from tests.languages.bpmn.build import (
     boundary,
@@ -175,8 +179,9 @@ def choose_in_camunda7(condition, *steps):
         ({"assignee": ""}, "empty task.assignee", "true"),
         ({"priority": "80"}, "task.priority", "80"),
         ({"dueDate": "1970-01-01T00:00:01.000Z"}, "task.dueDate.getTime()", "1000"),
+        ({"name": "Urgent"}, "task.name", "'Urgent'"),
     ],
-    ids=["assigned", "released", "priority", "due date"],
+    ids=["assigned", "released", "priority", "due date", "renamed"],
 )
 def test_a_listener_of_camunda_7_sees_a_task_as_people_have_left_it(changes, read, expected):
     note = camunda7.listener("complete", f"execution.setVariable('seen', {read})", "task")
@@ -189,6 +194,48 @@ def test_a_listener_of_camunda_7_sees_a_task_as_people_have_left_it(changes, rea
 
     assert verdicts(scenario, choose_in_camunda7(f"${{seen == {expected}}}", approve)) == ["same_path"]
     assert verdicts(scenario, choose_in_camunda7(f"${{seen != {expected}}}", approve)) == ["other_path"]
+
+
+TASK_CHANGES = {
+    "assignee": "ada",
+    "candidateGroups": '["sales"]',
+    "candidateUsers": '["ada"]',
+    "dueDate": "2030-01-01T00:00:00.000Z",
+    "followUpDate": "2030-01-02T00:00:00.000Z",
+    "priority": "80",
+    "name": "Urgent",
+    "description": "Call first.",
+}
+NO_CLIENT_CHANGES = {"creationDate", "formKey", "externalReference"}
+
+
+@pytest.mark.parametrize("attribute", sorted(ATTRIBUTE_NAMES - NO_CLIENT_CHANGES))
+def test_all_that_a_listener_can_read_of_a_changed_task_is_replayed(attribute):
+    """A new attribute needs an entry above. A new getter is read without one."""
+    getters = {name for (name, count), owners in METHODS.items() if "task" in owners and not count}
+    getters -= {"getExecution", "getId", "getExecutionId", "getProcessInstanceId", "getProcessDefinitionId"}
+    reads = [f"execution.setVariable('{name}', task.{name}())" for name in sorted(getters)]
+    listeners = "".join(camunda7.listener("complete", it, "task") for it in reads)
+
+    approve = camunda7.node("userTask", "approve", listeners)
+    texts = "|".join(f"${{{name}}}" for name in sorted(getters))
+
+    def run_task(*steps):
+        scenario, _ = start_camunda7(camunda7.line(*steps))
+        (open_task,) = scenario.all_jobs()
+        scenario.do(scenario.engine.change_user_task, open_task.key, {attribute: TASK_CHANGES[attribute]})
+        scenario.wait(1)
+        scenario.do(scenario.engine.complete_user_task, open_task.key)
+        return scenario
+
+    really_run = run_task(approve, camunda7.external("after", camunda7.parameters(inputs={"seen": texts})))
+    seen = json.loads(really_run.engine.job_variables(really_run.all_jobs()[0]))["seen"]
+    recorded = run_task(camunda7.node("userTask", "approve"), camunda7.node("task", "after"))
+    check = camunda7.parameters(inputs={"seen": texts}, outputs={"same": f"${{seen == '{seen}' ? 1 : missing}}"})
+
+    prediction = only(recorded, camunda7.line(approve, camunda7.node("task", "after", check)), dialect="camunda7")
+
+    assert (prediction.verdict, prediction.message) == ("same_path", "")
 
 
 @pytest.mark.parametrize("variables", [b"{}", b'{"seen": true}'], ids=["alone", "beside others"])
@@ -221,6 +268,70 @@ def test_a_value_of_camunda_7_does_not_get_the_type_of_a_later_one(value, later,
     scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, camunda7.typed({"since": value}))
 
     assert verdicts(scenario, replacing(camunda7.parameters(outputs={"number": f"${{{read}}}"}))) == [verdict]
+
+
+LONGS = "Object:java.util.ArrayList<java.lang.Long>"
+STRINGS = "Object:java.util.ArrayList<java.lang.String>"
+UUID = "123e4567-e89b-42d3-a456-426614174000"
+
+
+def make_replacing(before="true", after="true"):
+    """Return a model whose first worker sets variables that the second one replaces. Each check may fail."""
+
+    def check(element_id, condition):
+        return camunda7.node("task", element_id, camunda7.listener("end", f"({condition}) ? 1 : missing"))
+
+    copy = camunda7.node("task", "copy", camunda7.parameters(outputs={"copied": "${id}"}))
+    first = camunda7.external("first")
+    return camunda7.line(first, copy, check("before", before), camunda7.external("second"), check("after", after))
+
+
+def record_replacing(value, later):
+    scenario, _ = start_camunda7(make_replacing())
+    for variables in ({"id": value, "blocked": ([7], LONGS), "seven": (7, "Long")}, {"id": later}):
+        scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, camunda7.typed(variables))
+        scenario.wait(1)
+    return scenario
+
+
+@pytest.mark.parametrize(
+    ("value", "later", "condition"),
+    [
+        ((7, "Long"), "none", "blocked.contains(id)"),
+        (7, (8, "Long"), "!blocked.contains(id)"),
+        (([7], LONGS), (["a"], STRINGS), "id.contains(seven)"),
+        ((7, "Long"), "none", "blocked.contains(copied)"),
+        ((7, "Long"), "none", "id == 7 and blocked.contains(id)"),
+        ((7, "Long"), "none", "id == 7 and blocked.contains(execution.getVariable('id'))"),
+        ((7, "Long"), "none", "blocked.contains(execution.getVariableTyped('id').value)"),
+        ("open", ({"a": 1}, "Json"), "id.length() == 4"),
+        ((UUID, "Object:java.util.UUID"), "none", f"!id.equals('{UUID}')"),
+        ((0.1, "Object:java.math.BigDecimal"), 2.5, "id + id + id == id * 3 and id * 3 < 0.30000000000000004"),
+    ],
+)
+def test_no_verdict_depends_on_the_type_of_a_replaced_value(value, later, condition):
+    prediction = only(record_replacing(value, later), make_replacing(before=condition))
+
+    assert (prediction.verdict, "type" in prediction.message) == ("cannot_tell", True)
+
+
+@pytest.mark.parametrize(
+    ("value", "later", "before", "after"),
+    [
+        ((7, "Long"), (8, "Long"), "id < 8 and id + 1 == 8 and copied == 7", "id == 8"),
+        ((7, "Long"), 7, "execution.getVariable('id') == 7", "!blocked.contains(id)"),
+        (1, (7, "Long"), "id == 1", "blocked.contains(id)"),
+        (12.5, 99.5, "id > 12", "id == 99.5"),
+        ("open", "paid", "id.startsWith('op')", "id == 'paid'"),
+        (False, True, "!id", "id"),
+        (([7], LONGS), (["a"], STRINGS), "seven == 7", "id.contains('a')"),
+    ],
+)
+def test_a_replaced_value_has_a_verdict_where_its_type_does_not_matter(value, later, before, after):
+    scenario = record_replacing(value, later)
+
+    assert verdicts(scenario, make_replacing(before, after)) == ["same_path"]
+    assert verdicts(scenario, make_replacing(f"!({before})", after)) == ["new_incident"]
 
 
 def record_camunda7(model, business_id=""):

@@ -160,6 +160,10 @@ class VariableHistory:
             return None
         return [Write(*row) for row in self._execute(_ALL_WRITES, (self._instance,))]
 
+    def list_written(self, write: Write) -> list[str]:
+        """Return the names of all variables of a write."""
+        return list(self._read_values(write))
+
     def read_written(self, write: Write) -> dict[str, msgspec.Raw] | None:
         """Return all variables of a write, or None if the history lacks a value or a part of one."""
         if not write.long_values and write.number != self._inheriting_write:
