@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from allauth.account.models import EmailAddress
 
 from tenants.models import Domain, Login, MailKind, Membership, OutgoingMail, ScimUser, User
 from tenants.services.accounts import make_primary
@@ -28,6 +29,7 @@ from tests.tenants.mailbox import deliver_all, link_in
 __all__ = ["corp", "directory", "entry"]
 pytestmark = pytest.mark.django_db
 PRIVATE = "ada@private.example"
+OTHER = "bob@corp.example"
 
 
 @pytest.fixture
@@ -89,6 +91,39 @@ def test_the_link_goes_to_the_company_although_the_leaver_has_made_a_private_add
     recipients, _ = ask_for_link(leaver, membership)
 
     assert recipients == [ADA]
+
+
+@pytest.mark.parametrize("action", ["action_add", "action_primary", "action_remove"])
+def test_the_addresses_change_only_after_the_link(marked, action):
+    user = member().user
+    EmailAddress.objects.create(user=user, email=PRIVATE, verified=True)
+    form = {"email": OTHER if action == "action_add" else PRIVATE, action: ""}
+    addresses = EmailAddress.objects.filter(user=user).values_list("email", "primary")
+    before = set(addresses.all())
+    client = sign_in_as_leaver()
+
+    refusal = client.post("/accounts/email/", form)
+
+    set_role("flowplane_system")
+    assert (refusal.status_code, page_of(member()) in refusal.text) == (403, True)
+    assert set(addresses.all()) == before
+    visit(client, ask_for_link(client, member())[1])
+    client.post("/accounts/email/", form)
+    set_role("flowplane_system")
+    assert set(addresses.all()) != before
+
+
+def test_an_earlier_holders_other_company_address_gets_neither_the_link_nor_the_new_account(alice, api, marked):
+    leaver = sign_in_as_leaver()
+    membership = member()
+    ScimUser.objects.all().delete()
+    make_primary(user=membership.user, address=OTHER)
+
+    page = visit(leaver, page_of(membership), "post")
+
+    assert "cannot tell where to send the link" in text_of(page)
+    assert not OutgoingMail.objects.filter(kind=MailKind.COMPANY_ADDRESS).exists()
+    assert "invite them again" in decide(api(alice), "replace", membership).json()["detail"]
 
 
 def test_an_account_without_a_company_address_gets_no_link_and_is_told_what_to_do(marked):

@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import timedelta
 
 import pytest
-from allauth.account.models import EmailAddress
 from django.db.models import F
 from django.utils import timezone
 
@@ -314,27 +313,6 @@ def test_an_operator_cannot_make_a_marked_account_the_owner(alice, acorn, entry)
 
     with pytest.raises(InvalidMember, match="Choose another user"):
         replace_owner(actor=SYSTEM, organization_id=acorn.pk, email=ADA)
-
-
-@pytest.mark.parametrize(
-    ("address", "is_confirmed", "is_allowed"),
-    [("ada@private.example", False, False), ("ada@private.example", True, True), (NEW, False, True)],
-)
-def test_the_leaver_cannot_take_the_organizations_mails_to_a_private_address(
-    alice, api, corp, entry, address, is_confirmed, is_allowed
-):
-    user = member().user
-    upgrade()
-    if is_confirmed:
-        decide(api(alice), "confirm", member())
-    EmailAddress.objects.create(user=user, email=address, verified=True)
-
-    page = sign_in_as_leaver().post("/accounts/email/", {"email": address, "action_primary": ""}, follow=True)
-
-    set_role("flowplane_system")
-    user.refresh_from_db()
-    assert user.email == (address if is_allowed else ADA)
-    assert ("must stay in a verified domain of “Acorn”" in text_of(page)) is not is_allowed
 
 
 def test_a_new_account_keeps_the_link_while_the_provider_sends_the_former_address(

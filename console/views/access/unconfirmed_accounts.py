@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any, cast
+from typing import Any
 from uuid import UUID
 
 from allauth.account.views import EmailView
@@ -12,14 +12,19 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from common.errors import Conflict
 from console.views.common import call_and_redirect, no_store, organization_page, user_page
 from tenants import selectors
 from tenants.actor import Actor
-from tenants.auth import gate, switch_organization
+from tenants.auth import actor_of, gate, switch_organization
+from tenants.errors import CompanyAddressRequired
 from tenants.roles import Permission
-from tenants.services.federation.company_addresses import find_company_address, get_own_membership, send_address_link
-from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account, require_usable_as_primary
+from tenants.services.federation.company_addresses import (
+    find_company_address,
+    get_own_membership,
+    require_proven_addresses,
+    send_address_link,
+)
+from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account
 from tenants.tokens.address_links import is_address_link_valid
 
 
@@ -27,13 +32,11 @@ class AddressesPage(EmailView):
     """The page of an account's e-mail addresses."""
 
     def post(self, request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponse:
-        """Refuse a primary address that would take an organization's mails to the account's earlier holder."""
-        if "action_primary" in request.POST:
-            try:
-                require_usable_as_primary(user_id=cast(UUID, request.user.pk), address=request.POST.get("email", ""))
-            except Conflict as error:
-                messages.error(request, error.message)
-                return redirect("account_email")
+        """Keep an earlier holder from taking the organization's mails, and the link that proves an address."""
+        try:
+            require_proven_addresses(actor_of(request), "let you change the account’s addresses")
+        except CompanyAddressRequired as unmet:
+            return render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
         return super().post(request, *args, **kwargs)
 
 

@@ -37,18 +37,15 @@ def ask_for_proof(member: Membership, refused: str) -> CompanyAddressRequired:
 
 
 @transaction.atomic
-def list_unconfirmed_memberships(user_id: UUID) -> list[Membership]:
-    """Return the user's memberships in the organizations in which the account is unconfirmed."""
-    with acting_as(user_id):
-        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user_id=user_id)
-        return list(marked.select_related("organization").order_by("created_at"))
-
-
 def require_proven_addresses(actor: Actor, refused: str) -> None:
     """Guard an action on the account that reaches into all of its organizations. Raises `CompanyAddressRequired`."""
-    for member in list_unconfirmed_memberships(UUID(actor.principal_id)):
-        if str(member.pk) not in actor.proven_membership_ids:
-            raise ask_for_proof(member, refused)
+    user_id = UUID(actor.principal_id)
+    with acting_as(user_id):
+        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user_id=user_id)
+        unproven = marked.exclude(pk__in=actor.proven_membership_ids).select_related("organization")
+        member = unproven.order_by("created_at").first()
+    if member:
+        raise ask_for_proof(member, refused)
 
 
 @transaction.atomic
@@ -66,14 +63,15 @@ def get_own_membership(*, user_id: UUID, membership_id: UUID) -> Membership:
 def find_company_address(member: Membership) -> str:
     """Return the address that the organization controls for this member, or "".
 
-    The account's own addresses come last, and count only in a verified domain, because its earlier holder can add one.
+    The account's own address comes last. It counts only if no other is in a verified domain, because that one could be
+    the mailbox of an earlier holder who still works for the company.
     """
     with acting_in(member.organization_id):
         entry = ScimUser.objects.for_organization(member.organization_id).filter(user=member.user_id).first()
         if given := (entry.address if entry else "") or member.awaited_address or member.provider_address:
             return given
-        own = confirmed_addresses(member.user)
-        return next((address for address in own if is_verified_address(member.organization_id, address)), "")
+        own = [it for it in confirmed_addresses(member.user) if is_verified_address(member.organization_id, it)]
+        return own[0] if len(own) == 1 else ""
 
 
 @transaction.atomic
@@ -81,7 +79,7 @@ def send_address_link(*, member: Membership) -> None:
     """Queue the link for the member's company address. Raises `Conflict`."""
     address = find_company_address(member)
     if not address:
-        raise Conflict("Flowplane knows no company address of yours.")
+        raise Conflict("Flowplane cannot tell which company address is yours.")
     if not cache.add(f"company-address:{member.pk}", True, _PAUSE_SECONDS):
         raise Conflict("A link was sent within the last five minutes. Open that one, or ask again later.")
     queue_mail(kind=MailKind.COMPANY_ADDRESS, address=address, user=member.user, subject_id=str(member.pk))

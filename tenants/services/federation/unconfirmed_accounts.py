@@ -17,10 +17,9 @@ from tenants.actor import Actor
 from tenants.models import AddressLoss, MailKind, Membership, ScimUser, User
 from tenants.recovery import LEAVING, confirmed_addresses
 from tenants.roles import Permission
-from tenants.scoping import acting_in
 from tenants.services.address_reuse import create_stand_in, free_address
 from tenants.services.federation.addresses import claim_account
-from tenants.services.federation.company_addresses import find_company_address, list_unconfirmed_memberships
+from tenants.services.federation.company_addresses import find_company_address
 from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
@@ -54,7 +53,7 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
     The removal records a departure, because the earlier person may know secrets and may have left tasks.
 
     Raises:
-        Conflict: the account is not unconfirmed, is deactivated, or has no address in a verified domain.
+        Conflict: the account is not unconfirmed, is deactivated, or has no known address in a verified domain.
         LastOwner, NotFound, NotPermitted.
     """
     actor = actor.for_revoking()
@@ -96,23 +95,6 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
     return member
 
 
-@transaction.atomic
-def require_usable_as_primary(*, user_id: UUID, address: str) -> None:
-    """Keep an organization's mails, which go to the primary address, from an account's earlier holder.
-
-    Raises:
-        Conflict: the account is unconfirmed in an organization that has not verified the address's domain.
-    """
-    for member in list_unconfirmed_memberships(user_id):
-        with acting_in(member.organization_id):
-            is_own_domain = is_verified_address(member.organization_id, address)
-        if not is_own_domain:
-            raise Conflict(
-                f"Your primary address must stay in a verified domain of “{member.organization.name}”, because "
-                "somebody else may have had your account before. Ask that organization’s owner to review the account."
-            )
-
-
 def _move_settings(former: Membership, new_id: UUID) -> None:
     """Move the rows that Django would delete with a membership, such as subscriptions to mails.
 
@@ -134,7 +116,12 @@ def _lock_unconfirmed(actor: Actor, membership_id: UUID) -> Membership:
 
 
 def _find_verified_address(member: Membership) -> str:
-    address = find_company_address(member) or member.user.email.lower()
+    address = find_company_address(member)
+    if not address:
+        raise Conflict(
+            "This account has no address in your verified domains, or several, so Flowplane cannot tell which is the "
+            "member’s. Remove the member, and invite them again as a new person."
+        )
     if not is_verified_address(member.organization_id, address):
         raise Conflict(
             f"{address} is not in a domain that you have verified. Verify that domain, or remove the member."
