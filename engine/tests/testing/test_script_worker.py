@@ -27,7 +27,10 @@ GIVEN |= {
     "ids": typed("Object", "[7,8]", objectTypeName=LONGS, **AS_JSON),
     "byId": typed("Object", '{"7":[8]}', objectTypeName=f"java.util.HashMap<java.lang.Long,{LONGS}>", **AS_JSON),
     "byHugeId": typed(
-        "Object", f'{{"{2**53 + 1}":"a"}}', objectTypeName="java.util.HashMap<java.lang.Long,java.lang.String>", **AS_JSON
+        "Object",
+        f'{{"{2**53 + 1}":"a"}}',
+        objectTypeName="java.util.HashMap<java.lang.Long,java.lang.String>",
+        **AS_JSON,
     ),
     "price": typed("Object", "1.5", objectTypeName="java.math.BigDecimal", **AS_JSON),
     "tags": typed("Object", '["x"]', objectTypeName="java.util.LinkedHashSet", **AS_JSON),
