@@ -16,11 +16,9 @@ from flowplane_engine.languages.feel import (
     parse_temporal,
     type_name,
 )
-from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import read_iso
 from flowplane_engine.languages.juel.object_types import CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.unknown_types import ANY_TYPE
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.local_times import to_local
 
@@ -57,9 +55,6 @@ def read_dates(variables: Mapping[str, Any], types: Mapping[str, str], zone: str
 
 def read_stored(stored: Stored, zone: str) -> Any:
     """Return a variable as FEEL in a decision sees it."""
-    # FEEL has only one type of number.
-    if stored.type == ANY_TYPE:
-        CHANCE.read_unknown_types += 1
     return _apply_type(decode_json(stored.json), stored.type, zone)
 
 

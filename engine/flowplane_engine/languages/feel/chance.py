@@ -17,14 +17,12 @@ class Chance:
     Attributes:
         drawn_numbers, drawn_uuids: how many of each it has given so far.
         read_keys: how often an expression may have read an instance's key, which no scratch engine can repeat.
-        read_unknown_types: how often a result may have depended on a type that a replay does not know.
     """
 
     def __init__(self) -> None:
         self.drawn_numbers = 0
         self.drawn_uuids = 0
         self.read_keys = 0
-        self.read_unknown_types = 0
         self._source: random.Random = random.SystemRandom()
 
     def draw_number(self) -> float:

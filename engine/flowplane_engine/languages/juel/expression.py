@@ -95,7 +95,7 @@ class JuelExpression(Expression):
         """Return the value with its type, as a variable holds it."""
         if self.variable is not None:
             # A copy keeps every digit, also of a number that no Double can hold.
-            stored = Run(context, self._owners, self._tree).find(self.variable)
+            stored = Run(context, self._owners).find(self.variable)
             if stored is not None and stored.json != b"null" and stored.type not in UNWRAPPED_TYPES:
                 context.spend(1, len(stored.json))
                 return Stored(stored.json, stored.type or type_of(stored.json))
@@ -109,7 +109,7 @@ class JuelExpression(Expression):
         if self.error:
             raise EvaluationError(self.error)
         try:
-            return convert(evaluate(self._tree, Run(context, self._owners, self._tree)), context)
+            return convert(evaluate(self._tree, Run(context, self._owners)), context)
         except MissingVariable as missing:
             raise MissingVariable(f"{shorten(self.text)!r}: {missing}") from None
         except (EvaluationError, ValueError, OverflowError, IndexError) as error:

@@ -7,8 +7,6 @@ from typing import Any, Final, Protocol
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel.coercion import spend_on_texts
 from flowplane_engine.languages.juel.stored import Stored, load
-from flowplane_engine.languages.juel.syntax import Node
-from flowplane_engine.languages.juel.unknown_types import UNKNOWN_TYPES, may_depend_on_type
 
 MISSING: Final = object()
 NO_EXECUTION: Final = "there is no execution at this place of the model"
@@ -36,10 +34,9 @@ class Host(Protocol):
 class Run:
     """One evaluation of an expression. It decodes each variable at most once."""
 
-    __slots__ = ("_tree", "_values", "context", "owners")
+    __slots__ = ("_values", "context", "owners")
 
-    def __init__(self, context: Context, owners: tuple[str, ...], tree: Node) -> None:
-        self._tree = tree
+    def __init__(self, context: Context, owners: tuple[str, ...]) -> None:
         self.context = context
         self.owners = owners
         self._values: dict[tuple[str, bool], Any] = {}
@@ -67,15 +64,12 @@ class Run:
     def read(self, name: str, *, is_local: bool = False) -> Any:
         """Return the value of a variable, or `MISSING`."""
         key = (name, is_local)
-        if key in self._values:
-            return self._values[key]
-        stored = self.find(name, is_local=is_local)
-        if stored is None:
-            return MISSING
-        if stored.type in UNKNOWN_TYPES and not may_depend_on_type(self._tree, name, stored.type):
-            stored = Stored(stored.json)
-        value = self._values[key] = load(stored)
-        return value
+        if key not in self._values:
+            stored = self.find(name, is_local=is_local)
+            if stored is None:
+                return MISSING
+            self._values[key] = load(stored)
+        return self._values[key]
 
     def forget(self, name: str) -> None:
         """Drop the decoded value of a variable that has changed."""

@@ -12,13 +12,11 @@ from uuid import UUID
 import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json, encode_json, parse_temporal
-from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.juel.coercion import refuse_conversion, write_double
 from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import CLASSES, OBJECT, VALUE_CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.unknown_types import UNKNOWN_TYPES
 from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import (
     SPIN_LIST,
@@ -85,15 +83,8 @@ def type_of(json: bytes) -> str:
     return _OBJECTS.get(name, name)
 
 
-def note_use_of_type(stored: Stored) -> None:
-    """Tell a replay that a result depends on a variable's type, if it does not know that type."""
-    if stored.type in UNKNOWN_TYPES:
-        CHANCE.read_unknown_types += 1
-
-
 def list_items(collection: Stored) -> list[Stored]:
     """Return the items of a stored list, each with its type."""
-    note_use_of_type(collection)
     items = split_list(collection.json)
     if collection.type in (SPIN_LIST, "Json"):
         return [Stored(item, "Json") for item in items]
@@ -105,8 +96,6 @@ def load(stored: Stored) -> Any:
     """Return the value of a stored variable."""
     if not stored.type.startswith(OBJECT):
         return _apply_type(msgspec.json.decode(stored.json), stored.type)
-    if stored.type in UNKNOWN_TYPES:
-        note_use_of_type(stored)
     if stored.type in UNWRAPPED_TYPES:
         return _apply_to_item(msgspec.json.decode(stored.json), read_object_type(stored.type))
     if _NEEDS_DIGITS.search(stored.type):

@@ -352,6 +352,9 @@ class Elements:
 
     def _change_types(self, instance: int | None, scope: int, types: dict[str, str]) -> None:
         for name, type_name in types.items():
+            if not self.is_restoring:
+                change = instance, scope, name, self.writes.last_number, type_name
+                self._execute("REPLACE INTO type_changes VALUES (?, ?, ?, ?, ?)", change)
             if type_name:
                 self._execute("REPLACE INTO variable_types VALUES (?, ?, ?, ?)", (instance, scope, name, type_name))
             else:

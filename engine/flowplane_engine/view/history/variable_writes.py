@@ -35,7 +35,11 @@ _LATER: Final = f"{_OWN} AND number > (SELECT min(number) {_OWN})"
 _MARK: Final = "UPDATE variable_writes SET document = NULL, long_values = NULL WHERE instance = ?1 AND number ="
 _MARK_EXCESS: Final = f"""{_MARK} (SELECT max(number) FROM (
     SELECT number, sum({WRITE_BYTES}) OVER (ORDER BY number DESC) AS bytes {_LATER}) WHERE bytes > ?2)"""
-_DELETE_MARKED: Final = f"DELETE {_LATER} AND number < (SELECT max(number) {_OWN} AND document IS NULL)"
+_BEFORE_MARK: Final = f"number < (SELECT max(number) {_OWN} AND document IS NULL)"
+_DELETE_MARKED: Final = (
+    f"DELETE {_LATER} AND {_BEFORE_MARK}",
+    f"DELETE FROM type_changes WHERE instance = ?1 AND {_BEFORE_MARK}",
+)
 
 
 def compute_checksum(stored_value: str) -> int:
@@ -51,7 +55,8 @@ def measure_write(variables: Iterable[tuple[str, StoredValue]]) -> int:
 def forget_writes(database: sqlite3.Connection, instance: int) -> None:
     """Delete an instance's writes, except the first."""
     database.execute(f"{_MARK} (SELECT max(number) {_LATER})", (instance,))
-    database.execute(_DELETE_MARKED, (instance,))
+    for statement in _DELETE_MARKED:
+        database.execute(statement, (instance,))
 
 
 class VariableWrites:
@@ -134,7 +139,8 @@ class VariableWrites:
         if self._bytes >= _SAMPLE_BYTES:
             self._bytes %= _SAMPLE_BYTES
             self._buffer.defer(_MARK_EXCESS, (instance, MAX_BYTES))
-            self._buffer.defer(_DELETE_MARKED, (instance,))
+            for statement in _DELETE_MARKED:
+                self._buffer.defer(statement, (instance,))
         return _ROW_BYTES + size
 
 

@@ -18,7 +18,7 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
 from flowplane_engine.view.playing.jobs import Prediction
 from flowplane_engine.view.playing.play import Action, Answer, Play, find_element, list_caught_errors, name_element
-from flowplane_engine.view.playing.scripts import BY_KEY, BY_TYPE, Question, describe_trigger, digest_addressed
+from flowplane_engine.view.playing.scripts import BY_KEY, Question, describe_trigger, digest_addressed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -105,7 +105,6 @@ class _Forecast:
         self._script = script
         self._drawn_numbers = CHANCE.drawn_numbers
         self._read_keys = CHANCE.read_keys
-        self._read_unknown_types = CHANCE.read_unknown_types
         # How often the recorded instance has gone each way, minus how often this one has.
         self._ways = Counter(map(_name_way, script.steps))
         self._compared = 0
@@ -253,8 +252,6 @@ class _Forecast:
             raise self._doubt(_BY_CHANCE, None)
         if CHANCE.read_keys != self._read_keys:
             raise self._doubt(BY_KEY, None)
-        if CHANCE.read_unknown_types != self._read_unknown_types:
-            raise self._doubt(BY_TYPE, None)
         has_incident = any(isinstance(play.waits[place], Incident) for place in play.opened)
         if self._doubtful_step and (has_incident or any(map(_is_chosen, play.steps[self._compared :]))):
             raise self._doubt(_OTHER_INPUT, self._doubtful_step)

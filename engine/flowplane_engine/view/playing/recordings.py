@@ -14,7 +14,7 @@ from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import attach_types
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.tables.rows import to_json
-from flowplane_engine.view.playing.replaced_values import choose_stand_in
+from flowplane_engine.view.playing.recorded_types import RecordedTypes
 from flowplane_engine.view.queries.step_details.variables import VariableHistory
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 MAX_RECORDED_STEPS: Final = 5000
 _INCOMPLETE: Final = "The history lacks a part of this instance or of its variables."
+_NO_TYPE: Final = "An earlier release has recorded this instance without the types of its replaced values."
 _TOO_LARGE: Final = f"The instance has more than {MAX_RECORDED_STEPS:,} steps, which is too many to replay."
 _IN_TREE: Final = "instance IN (SELECT value FROM json_each(?))"
 # Each query finds the instances with one state, the last ended first.
@@ -71,7 +72,6 @@ _INCIDENTS: Final = f"""
 SELECT owner, reason, ended_at, EXISTS (SELECT 1 FROM incident_jobs j WHERE j.key = n.key)
 FROM incidents n WHERE {_IN_TREE}"""
 _FILES: Final = f"SELECT DISTINCT file FROM decision_instances WHERE {_IN_TREE}"
-_TYPES: Final = f"SELECT scope, name, type FROM variable_types WHERE {_IN_TREE}"
 
 
 class Unknown(Exception):
@@ -154,7 +154,7 @@ class Recording:
     writes: list[Write] = field(default_factory=list)
     version_keys: frozenset[int] = frozenset()
     _histories: dict[int, VariableHistory] = field(default_factory=dict)
-    _types: dict[tuple[int, str], str] = field(default_factory=dict)
+    _types: RecordedTypes = field(init=False)
 
     def read_details(self, history: sqlite3.Connection) -> None:
         """Fill the attributes. Raises `Unknown`."""
@@ -184,7 +184,7 @@ class Recording:
         for owner, ended, *attributes in history.execute(_TASKS, tree):
             self.completed_tasks[owner] = to_ms(datetime.fromisoformat(ended))
             self.task_attributes[owner] = dict(zip(_TASK_ATTRIBUTES, attributes, strict=True))
-        self._types = {(scope, name): type_name for scope, name, type_name in history.execute(_TYPES, tree)}
+        self._types = RecordedTypes(history, self.key, list(callers))
         files = (key for (key,) in history.execute(_FILES, tree))
         self.version_keys = frozenset({*(step.definition for step in self.steps), *files})
 
@@ -202,16 +202,22 @@ class Recording:
             for name, value in written.items():
                 if values.setdefault(name, value) != value:
                     return None
-                type_name = self._types.get((write.scope, name), "")
+                type_name = self._types.find_last(write.scope, name)
                 if type_name or write.scope in typed_scopes:
                     numbers = self._write_numbers[write.scope, name]
                     replaces |= write.number != numbers[0]
                     if write.number != numbers[-1]:
-                        type_name = choose_stand_in(bytes(value), type_name)
+                        type_name = self._find_replaced_type(write, name)
                 if type_name:
                     types[name] = type_name
-        # Without attached types, a value would keep the stand-in of the one that it replaces.
+        # Without attached types, a value would keep the type of the one that it replaces.
         return attach_types(join(values), types) if types or replaces else join(values)
+
+    def _find_replaced_type(self, write: Write, name: str) -> str:
+        type_name = self._types.find_earlier(write.scope, name, write.number)
+        if type_name is None:
+            raise Unknown(_NO_TYPE)
+        return type_name
 
     @cached_property
     def _write_numbers(self) -> dict[tuple[int, str], list[int]]:

@@ -23,7 +23,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.view.playing.clues import list_clues
 from flowplane_engine.view.playing.play import Action, Answer, Play
 from flowplane_engine.view.playing.recordings import Unknown
-from flowplane_engine.view.playing.scripts import BY_KEY, BY_TYPE, Move, Question, Script, digest_addressed
+from flowplane_engine.view.playing.scripts import BY_KEY, Move, Question, Script, digest_addressed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -117,7 +117,6 @@ class _Attempt:
         self._elements = elements
         self._guesses = guesses
         self._read_keys = CHANCE.read_keys
-        self._read_unknown_types = CHANCE.read_unknown_types
         root = recording.steps[0]
         start = elements[recording.steps[1].key] if len(recording.steps) > 1 else elements[root.key].start
         process = elements[root.key].process
@@ -324,8 +323,6 @@ class _Attempt:
         play = self.play
         if CHANCE.read_keys != self._read_keys:
             raise Unknown(BY_KEY)
-        if CHANCE.read_unknown_types != self._read_unknown_types:
-            raise Unknown(BY_TYPE)
         known = len(self._recorded_keys)
         for step, recorded in zip(play.steps[known:], self._recording.steps[known : len(play.steps)], strict=False):
             parent = self._recorded_keys.get(step.parent.key) if step.parent else 0

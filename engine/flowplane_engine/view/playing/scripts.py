@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.playing.play import Answer, Place, Places, Play, Step, WaitPlace
 
 BY_KEY: Final = "The path may depend on the instance's key, which a replay cannot repeat."
-BY_TYPE: Final = "The path may depend on the type of a replaced value, which the history does not have."
 
 
 class Move(NamedTuple):

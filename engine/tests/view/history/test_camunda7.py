@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from flowplane_engine.view.history.variable_writes import forget_writes
 from tests.core.camunda7.build import external, line, node, parameters, typed
 from tests.core.camunda7.walks import loop
 from tests.view.scenario import ViewScenario
@@ -26,6 +27,22 @@ def test_types_and_computed_names_are_stored_and_go_with_their_instance(is_follo
     assert [it["name"] for it in scenario.ask("tasks", search="order 1")["items"]] == ["Order 1"]
     execute("DELETE FROM instances")
     assert not execute("SELECT name FROM variable_types UNION SELECT name FROM task_names").fetchall()
+    assert not execute("SELECT name FROM type_changes").fetchall()
+
+
+def test_the_changes_of_a_type_go_with_their_writes():
+    scenario = ViewScenario()
+    scenario.do(scenario.engine.deploy, [("a.bpmn", line(external("a")))])
+    scenario.do(scenario.engine.create_instance, "process", typed({"n": 0}))
+    execute = scenario.database.execute
+    (instance,) = execute("SELECT key FROM instances").fetchone()
+    for type_name in ("Long", "Short") * 5:
+        scenario.do(scenario.engine.set_variables, instance, typed({"n": (1, type_name)}))
+    assert execute("SELECT count(*) FROM type_changes").fetchone() == (10,)
+
+    forget_writes(scenario.database, instance)
+
+    assert execute("SELECT type FROM type_changes").fetchall() == [("Short",)]
 
 
 def test_a_step_shows_its_settings_and_the_error_that_ended_its_path():

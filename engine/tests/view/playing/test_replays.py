@@ -8,6 +8,7 @@ from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.languages.bpmn.assignments import ATTRIBUTE_NAMES
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.juel.methods import METHODS
+from flowplane_engine.view.history.tables.migrations import migrate
 from tests.core.camunda7 import build as camunda7
 from tests.languages.bpmn.build import (
     boundary,
@@ -254,7 +255,7 @@ def test_the_local_variables_of_an_external_task_are_replayed(variables):
 @pytest.mark.parametrize(
     ("value", "later", "read", "verdict"),
     [
-        (("2030-01-01T00:00:00.000+0000", "Date"), "'never'", "since.getTime()", "cannot_tell"),
+        (("2030-01-01T00:00:00.000+0000", "Date"), "'never'", "since.getTime()", "same_path"),
         ("never", "dateTime().toDate()", "since.length()", "same_path"),
     ],
     ids=["was a date", "has become a date"],
@@ -306,13 +307,30 @@ def record_replacing(value, later):
         ((7, "Long"), "none", "blocked.contains(execution.getVariableTyped('id').value)"),
         ("open", ({"a": 1}, "Json"), "id.length() == 4"),
         ((UUID, "Object:java.util.UUID"), "none", f"!id.equals('{UUID}')"),
+        ((7, "Object:java.math.BigDecimal"), "none", "id / 2 == 4"),
         ((0.1, "Object:java.math.BigDecimal"), 2.5, "id + id + id == id * 3 and id * 3 < 0.30000000000000004"),
     ],
 )
-def test_no_verdict_depends_on_the_type_of_a_replaced_value(value, later, condition):
-    prediction = only(record_replacing(value, later), make_replacing(before=condition))
+def test_a_replaced_value_has_the_type_that_it_had(value, later, condition):
+    scenario = record_replacing(value, later)
 
-    assert (prediction.verdict, "type" in prediction.message) == ("cannot_tell", True)
+    assert verdicts(scenario, make_replacing(before=condition)) == ["same_path"]
+    assert verdicts(scenario, make_replacing(before=f"!({condition})")) == ["new_incident"]
+
+
+@pytest.mark.parametrize("writer", ["before the upgrade", "after a rollback"])
+def test_an_instance_that_lacks_its_changes_of_types_has_no_verdict(writer):
+    scenario = record_replacing((7, "Long"), "none")
+    history = scenario.database
+    if writer == "before the upgrade":
+        history.execute("DELETE FROM migrations WHERE number = 105")
+        migrate(history)
+    else:
+        history.execute("DELETE FROM type_changes")
+
+    prediction = only(scenario, make_replacing(before="blocked.contains(id)"))
+
+    assert (prediction.verdict, "earlier release" in prediction.message) == ("cannot_tell", True)
 
 
 @pytest.mark.parametrize(

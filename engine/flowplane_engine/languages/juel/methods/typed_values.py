@@ -8,7 +8,7 @@ from typing import Any, Final
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.methods.table import define
-from flowplane_engine.languages.juel.stored import Stored, load, note_use_of_type, type_of
+from flowplane_engine.languages.juel.stored import Stored, load, type_of
 from flowplane_engine.languages.juel.values import Owner, TypedValue
 
 TYPED_GETTERS: Final = frozenset({"getVariableTyped", "getVariableLocalTyped"})
@@ -19,7 +19,6 @@ def _get_typed(run: Run, _: Owner, name: str, _deserializes: bool = True, *, is_
     stored = run.find(name, is_local=is_local)
     if stored is None:
         return None
-    note_use_of_type(stored)
     return TypedValue(stored.json, stored.type or type_of(stored.json))
 
 
