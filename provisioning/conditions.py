@@ -22,6 +22,7 @@ from provisioning.planner import Action, RepairDrift
 ARCHIVE_FAILING = "ArchiveFailing"
 # The reason of `Applied` while a node runs with earlier settings of its region.
 SETTINGS_CHANGED = "RegionSettingsChanged"
+_ONCE_TESTED = "The region has new settings. Once they have passed their trial, they"
 # The reason of `Applied` while monitors keep an earlier engine's further cells from taking work.
 _CELLS_UNUSED = "CellsUnused"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
@@ -310,9 +311,9 @@ def _deleting(is_requested: bool) -> _Entry:
 def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
         if observed.has_outdated_settings and observed.sleep.is_away:
-            return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings will arrive without a wake."
+            return ConditionStatus.TRUE, SETTINGS_CHANGED, f"{_ONCE_TESTED} arrive without a wake."
         if observed.has_outdated_settings:
-            return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings apply from the next restart."
+            return ConditionStatus.TRUE, SETTINGS_CHANGED, f"{_ONCE_TESTED} apply from the next restart."
         if observed.is_held_by_monitors(desired):
             return ConditionStatus.TRUE, _CELLS_UNUSED, HELD_BY_MONITORS
         return ConditionStatus.TRUE, "DigestMatches", ""

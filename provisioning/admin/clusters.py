@@ -35,7 +35,7 @@ from provisioning.former.details import former_engine_table
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.models.condition_filters import has_condition
 from provisioning.monitoring import readings
-from provisioning.monitoring.operator_alerts import problem_of
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS, problem_of
 from provisioning.monitoring.survey import MAX_KEYS
 from provisioning.services import stale_database
 from tenants import audit
@@ -168,7 +168,7 @@ class ClusterAdmin(OperatorAdmin):
         DeletedFilter,
     )
     search_fields = ("name", "id", "organization__name")
-    list_select_related = ("organization", "region", "size", "release")
+    list_select_related = ("organization", "region", "size", "release", "channel")
     ordering = ("-created_at",)
     engine_release = release_column("release_id", "release")
     readonly_fields = (
@@ -263,6 +263,18 @@ class ClusterAdmin(OperatorAdmin):
         """Add the annotations needed to compute the phase."""
         rows: QuerySet[Cluster] = super().get_queryset(request)
         return selectors.with_operation(rows)
+
+    def get_list_display(self, request: HttpRequest) -> Any:
+        """In a tile's list, give each cluster the same reason as the tile does."""
+        alert = OPERATOR_ALERTS.get(request.GET.get(OperatorAlertFilter.parameter_name, ""))
+        if alert is None or alert.model is not Cluster or (explain := alert.explain) is None:
+            return self.list_display
+
+        @admin.display(description="problem")
+        def reason(row: Cluster) -> str:
+            return explain(row)
+
+        return [reason if column == "problem" else column for column in self.list_display]
 
     def get_search_results(self, request: HttpRequest, queryset: QuerySet[Cluster], search_term: str) -> Any:
         """Find a whole id by its index. Any other text takes a scan, which the count and the page then share."""

@@ -10,6 +10,7 @@ from datetime import timedelta
 import pytest
 import yaml
 from django.db.models.functions import Now
+from django.utils.html import escape
 from prometheus_client.parser import text_string_to_metric_families
 
 from billing.models import NumberSeries, Payer, Plan
@@ -33,6 +34,7 @@ from provisioning.models import (
 )
 from provisioning.monitoring import kept, survey
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS, RESTARTS_PER_HOUR
+from tenants.admin.display import list_of
 from tenants.models import MailKind, OutgoingMail
 from tenants.services import sign_in_outages
 from tests.billing.invoice_rows import make_draft
@@ -206,10 +208,32 @@ def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settin
         url, count = tiles[name]
         slug = "old" if name in ("undrained", "misplaced", "maintenance") else "pretend"
         assert (count, gauges[name, slug if OPERATOR_ALERTS[name].region_path else ""]) == ("1", 1), name
-        assert list(site.get(url).context["cl"].result_list) == [row], name
+        listed = site.get(url)
+        assert list(listed.context["cl"].result_list) == [row], name
+        if explain := OPERATOR_ALERTS[name].explain:
+            assert escape(explain(listed.context["cl"].result_list[0])) in listed.text, name
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
     queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])
     assert set(re.findall(r"flowplane_\w+", queries)) <= {sample.name for sample in samples}
+
+
+@pytest.mark.parametrize(
+    ("tried", "is_asleep", "reason"),
+    [
+        ("old", False, "No cluster has served with the new settings yet."),
+        ("new", False, "have passed their trial, and apply from its next restart."),
+        ("new", True, "have passed their trial, and arrive without a wake."),
+    ],
+)
+def test_a_tiles_list_says_what_each_cluster_waits_for(site, acorn, region, tried, is_asleep, reason):
+    (cluster,) = make_clusters(acorn, 1)
+    outdated = [{"type": "Applied", "status": "True", "reason": "RegionSettingsChanged"}]
+    update(cluster, conditions=outdated, is_asleep=is_asleep)
+    Region.objects.update(settings_digest="new", settings_checked_for_zones="new", tried_settings=tried)
+
+    listed = site.get(list_of(Cluster, concern="settings"))
+
+    assert reason in listed.text
 
 
 def test_the_installations_page_names_what_needs_a_missing_key(site, acorn, region):

@@ -15,7 +15,7 @@ from django.db.models.functions import Least, Now, Random
 from common.errors import Conflict, Temporary
 from provisioning import executor
 from provisioning.backends.base import HasZones, KeepsEarlierSettings
-from provisioning.conditions import SETTINGS_CHANGED, from_json, message_of
+from provisioning.conditions import SETTINGS_CHANGED, from_json
 from provisioning.domain.enums import ConditionType
 from provisioning.domain.self_tests import Outcome
 from provisioning.domain.spec import Lifecycle
@@ -82,8 +82,10 @@ def explain_outdated(row: Cluster) -> str:
         return f"No cluster has served with the new settings yet. {_explain_self_test(region)}".rstrip()
     if region.settings_checked_for_zones != region.settings_digest:
         return "The new settings have not been checked in the zones of the region’s volumes yet."
-    applied = message_of(from_json(row.conditions), ConditionType.APPLIED)
-    return applied or "It has not been compared with the new settings yet."
+    if all(condition.reason != SETTINGS_CHANGED for condition in from_json(row.conditions)):
+        return "It has not been compared with the new settings yet."
+    effect = "arrive without a wake" if row.is_asleep else "apply from its next restart"
+    return f"The new settings have passed their trial, and {effect}."
 
 
 def _explain_self_test(region: Region) -> str:
