@@ -48,7 +48,7 @@ def write_project(folder):
         "a/timer.bpmn20.xml": write_process("timer", work, _TIMER),
         "a/wrong-tag.bpmn": write_process("wrong", _CALL.format("p99", "versionTag", tag.format("v2"))),
         "target/diagram.bpmn": files["p0/diagram.bpmn"],
-        "z/old.bpmn": write_process("p0", FORM),
+        "z/old.bpmn": write_process("p0", EXTERNAL.format("old")),
         "pom.xml": "<project/>",
         ".git/hidden.bpmn": "",
     }
