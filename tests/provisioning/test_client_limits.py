@@ -62,11 +62,11 @@ def test_an_earlier_release_or_an_unknown_limit_gives_no_condition(status):
 
 
 def test_nothing_but_a_client_id_and_a_number_is_stored():
-    holders = {"order 4711": 5, "fpc_shop": "4711", "fpc_billing": 7}
+    holders = {"order 918273645546": 5, "fpc_shop": "918273645546", "fpc_billing": 7}
 
-    _, message = explain(FULL | {"connections_by_credential": holders, "max_connections": "4711"})
+    _, message = explain(FULL | {"connections_by_credential": holders, "max_connections": "918273645546"})
 
-    assert "4711" not in message
+    assert "918273645546" not in message
     assert "fpc_billing holds 7 of" in message
 
 

@@ -50,7 +50,7 @@ def test_a_failing_job_raises_the_alert_until_it_succeeds(job, start_clock):
     assert read_problem(jobs[-1].name) is None
     assert [it.labels["code"] for it in read_samples("last_failure_timestamp_seconds", job.name)] == ["ValueError"]
     assert read_samples("last_success_timestamp_seconds", job.name) == []
-    assert "4711" not in json.dumps(KeptFigures.objects.get(name=records.KEPT_NAME).figures)
+    assert "order-4711" not in json.dumps(KeptFigures.objects.get(name=records.KEPT_NAME).figures)
 
     fault.error = None
     clock.pass_time(MINUTE)

@@ -141,7 +141,7 @@ def test_a_damaged_point_is_named_and_never_quoted(bucket, content, problem):
     bucket.objects[point_key(CLUSTER, minute(10), chain_of(START))] = content
     with pytest.raises(DamagedManifest, match=f"restore point of 2026-12-24 23:10:00 UTC .*{problem}") as caught:
         find(bucket, minute(3))
-    assert "4111" not in "".join(format_exception(caught.value)) + caught.value.internal
+    assert SECRET not in "".join(format_exception(caught.value)) + caught.value.internal
     assert caught.value.__context__ is None
     found = LogArchive(bucket, CLUSTER).range(not_before=LONG_AGO)
     assert found is not None
