@@ -22,6 +22,7 @@ from flowplane_engine.view.history.subscriptions import SubscriptionHistory
 from flowplane_engine.view.history.tables.gaps import list_gaps, overlaps
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, StoredValue, store_value
 from flowplane_engine.view.history.traces import Traces
+from flowplane_engine.view.history.variable_types import VariableTypes
 from flowplane_engine.view.history.variable_writes import VariableWrites
 
 if TYPE_CHECKING:
@@ -70,6 +71,7 @@ class Elements:
         self.buffer = RowBuffer(database)
         self.jobs = JobHistory(database, self.buffer, self.order.last_key, partition)
         self.writes = VariableWrites(database, partition, self.buffer, self.order)
+        self.types = VariableTypes(database, partition, self.order.last_key)
         self.subscriptions = SubscriptionHistory(database)
         self.collections = OutputCollections(database, self)
         self.inheritances = Inheritances(database, partition, self.buffer.shared)
@@ -351,15 +353,7 @@ class Elements:
             self._execute(ADD_REFERENCES, (instance, list_references(content)))
 
     def _change_types(self, instance: int | None, scope: int, types: dict[str, str]) -> None:
-        for name, type_name in types.items():
-            if not self.is_restoring:
-                change = instance, scope, name, self.writes.last_number, type_name
-                self._execute("REPLACE INTO type_changes VALUES (?, ?, ?, ?, ?)", change)
-            if type_name:
-                self._execute("REPLACE INTO variable_types VALUES (?, ?, ?, ?)", (instance, scope, name, type_name))
-            else:
-                query = "DELETE FROM variable_types WHERE instance = ? AND scope = ? AND name = ?"
-                self._execute(query, (instance, scope, name))
+        self.types.change(instance, scope, types, None if self.is_restoring else self.writes.last_number)
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         if event.is_migration:

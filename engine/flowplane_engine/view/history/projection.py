@@ -194,6 +194,7 @@ class Projection:
         row = self._partition, position, checksum, self._elements.now
         self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
         self._elements.writes.store_position(position)
+        self._elements.types.store_position(position)
         self.position = position
         self.checksum = checksum
 

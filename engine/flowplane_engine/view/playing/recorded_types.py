@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.view.history.tables.rows import to_json
 
 if TYPE_CHECKING:
     import sqlite3
 
-_IN_TREE: Final = "instance IN (SELECT value FROM json_each(?))"
-_LAST_TYPES: Final = f"SELECT scope, name, type FROM variable_types WHERE {_IN_TREE}"
-_CHANGES: Final = f"SELECT scope, name, number, type FROM type_changes WHERE {_IN_TREE}"
-_IS_EARLIER: Final = """
-SELECT (SELECT started_at FROM instances WHERE key = ?) <= (SELECT max(time) FROM type_changes_since)"""
+IN_TREE: Final = "instance IN (SELECT value FROM json_each(?))"
+_LAST_TYPES: Final = f"SELECT scope, name, type FROM variable_types WHERE {IN_TREE}"
+_CHANGES: Final = f"SELECT scope, name, number, type FROM type_changes WHERE {IN_TREE}"
+# A partition that this release has not read yet has no position.
+_HAS_ALL_CHANGES: Final = """
+SELECT 1 FROM type_positions t JOIN partitions p USING (id, position) WHERE t.id = ? AND ? > earlier_key"""
 
 
 class RecordedTypes:
@@ -26,10 +28,7 @@ class RecordedTypes:
         self._changes: dict[tuple[int, str], list[tuple[int, str]]] = defaultdict(list)
         for scope, name, number, type_name in sorted(history.execute(_CHANGES, tree)):
             self._changes[scope, name].append((number, type_name))
-        (is_earlier,) = history.execute(_IS_EARLIER, (root,)).fetchone()
-        changed_to = {variable: changes[-1][1] for variable, changes in self._changes.items() if changes[-1][1]}
-        # An earlier release notes no changes, also when it writes the history again after a failed upgrade.
-        self._has_all_changes = not is_earlier and changed_to == self._last
+        self._has_all_changes = bool(history.execute(_HAS_ALL_CHANGES, (partition_of_key(root), root)).fetchone())
 
     def find_last(self, scope: int, name: str) -> str:
         """Return the type of a variable's last value."""

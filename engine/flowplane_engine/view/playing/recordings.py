@@ -14,7 +14,7 @@ from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import attach_types
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.tables.rows import to_json
-from flowplane_engine.view.playing.recorded_types import RecordedTypes
+from flowplane_engine.view.playing.recorded_types import IN_TREE, RecordedTypes
 from flowplane_engine.view.queries.step_details.variables import VariableHistory
 
 if TYPE_CHECKING:
@@ -29,7 +29,6 @@ MAX_RECORDED_STEPS: Final = 5000
 _INCOMPLETE: Final = "The history lacks a part of this instance or of its variables."
 _NO_TYPE: Final = "An earlier release has recorded this instance without the types of its replaced values."
 _TOO_LARGE: Final = f"The instance has more than {MAX_RECORDED_STEPS:,} steps, which is too many to replay."
-_IN_TREE: Final = "instance IN (SELECT value FROM json_each(?))"
 # Each query finds the instances with one state, the last ended first.
 _ENDED: Final = """
 SELECT ended_at, coalesce(root, key) FROM instances i INDEXED BY instances_by_end
@@ -49,12 +48,12 @@ SELECT e.key, parent, s.definition, e.step - d.first_step, flows, e.state = 'com
     started_at, coalesce(completed_at, ended_at, 0), e.key + coalesce(end_distance, 0), coalesce(end_rank, 0),
     coalesce(job, 0), completed_at NOT NULL
 FROM elements e CROSS JOIN steps s ON s.id = e.step CROSS JOIN definitions d ON d.key = s.definition
-WHERE {_IN_TREE} LIMIT {MAX_RECORDED_STEPS + 1}"""
+WHERE {IN_TREE} LIMIT {MAX_RECORDED_STEPS + 1}"""
 _JOBS: Final = f"""
 SELECT key, owner, kind, listener_event, created_at, ended_at, state, error_code, message, denied_reason NOT NULL,
     worker
-FROM jobs WHERE {_IN_TREE} ORDER BY key"""
-_FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {_IN_TREE} AND outcome = 'failed'"
+FROM jobs WHERE {IN_TREE} ORDER BY key"""
+_FAILURES: Final = f"SELECT element, ended_at FROM attempts WHERE {IN_TREE} AND outcome = 'failed'"
 # All that an expression can read of a task is replayed, except the time of its creation, which no client can change.
 _TASK_ATTRIBUTES: Final = [attribute for attribute, _ in TASK_PROPERTIES.values() if attribute != "creationDate"]
 _TASK_COLUMNS: Final = {
@@ -67,11 +66,11 @@ _TASK_COLUMNS: Final = {
 _TASKS: Final = f"""
 SELECT owner, ended, {", ".join(_TASK_COLUMNS[it] for it in _TASK_ATTRIBUTES)}
 FROM user_tasks LEFT JOIN task_names USING (key)
-WHERE {_IN_TREE} AND is_native AND state = 'COMPLETED'"""
+WHERE {IN_TREE} AND is_native AND state = 'COMPLETED'"""
 _INCIDENTS: Final = f"""
 SELECT owner, reason, ended_at, EXISTS (SELECT 1 FROM incident_jobs j WHERE j.key = n.key)
-FROM incidents n WHERE {_IN_TREE}"""
-_FILES: Final = f"SELECT DISTINCT file FROM decision_instances WHERE {_IN_TREE}"
+FROM incidents n WHERE {IN_TREE}"""
+_FILES: Final = f"SELECT DISTINCT file FROM decision_instances WHERE {IN_TREE}"
 
 
 class Unknown(Exception):

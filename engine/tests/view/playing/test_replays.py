@@ -8,6 +8,7 @@ from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.languages.bpmn.assignments import ATTRIBUTE_NAMES
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.juel.methods import METHODS
+from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.migrations import migrate
 from tests.core.camunda7 import build as camunda7
 from tests.languages.bpmn.build import (
@@ -289,10 +290,14 @@ def make_replacing(before="true", after="true"):
 
 def record_replacing(value, later):
     scenario, _ = start_camunda7(make_replacing())
+    complete_replacing(scenario, value, later)
+    return scenario
+
+
+def complete_replacing(scenario, value, later):
     for variables in ({"id": value, "blocked": ([7], LONGS), "seven": (7, "Long")}, {"id": later}):
         scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, camunda7.typed(variables))
         scenario.wait(1)
-    return scenario
 
 
 @pytest.mark.parametrize(
@@ -318,19 +323,36 @@ def test_a_replaced_value_has_the_type_that_it_had(value, later, condition):
     assert verdicts(scenario, make_replacing(before=f"!({condition})")) == ["new_incident"]
 
 
+@pytest.mark.parametrize("is_read_again", [False, True])
 @pytest.mark.parametrize("writer", ["before the upgrade", "after a rollback"])
-def test_an_instance_that_lacks_its_changes_of_types_has_no_verdict(writer):
+def test_an_instance_that_lacks_its_changes_of_types_has_no_verdict(writer, is_read_again):
+    # The type changes back, so that the last types do not reveal the missing changes.
     scenario = record_replacing((7, "Long"), "none")
     history = scenario.database
     if writer == "before the upgrade":
         history.execute("DELETE FROM migrations WHERE number = 105")
         migrate(history)
     else:
-        history.execute("DELETE FROM type_changes")
+        history.execute("DELETE FROM type_changes WHERE name = 'id'")
+        history.execute("UPDATE type_positions SET position = 1")
+    if is_read_again:
+        scenario.projection = Projection(history)
+        scenario.wait(1)
 
     prediction = only(scenario, make_replacing(before="blocked.contains(id)"))
 
     assert (prediction.verdict, "earlier release" in prediction.message) == ("cannot_tell", True)
+
+
+def test_an_instance_that_starts_after_the_upgrade_has_its_changes_of_types():
+    scenario = record_replacing((7, "Long"), "none")
+    scenario.database.execute("DELETE FROM migrations WHERE number = 105")
+    migrate(scenario.database)
+    scenario.projection = Projection(scenario.database)
+    scenario.start()
+    complete_replacing(scenario, (7, "Long"), "none")
+
+    assert verdicts(scenario, make_replacing(before="blocked.contains(id)")) == ["cannot_tell", "same_path"]
 
 
 @pytest.mark.parametrize(

@@ -247,17 +247,14 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM message_business_ids WHERE key = old.key; END""",
         ),
     ),
-    # Each change of `variable_types`, with the number of its write. The instances that have started until the time in
-    # `type_changes_since` may lack theirs.
+    # See `view.history.variable_types`. A change has the number of its write.
     105: Migration(
         tables={
             "type_changes": """(instance INT, scope INT, name TEXT, number INT, type TEXT,
                 PRIMARY KEY (instance, scope, name, number)) WITHOUT ROWID""",
-            "type_changes_since": "(time INTEGER PRIMARY KEY)",
+            "type_positions": "(id INTEGER PRIMARY KEY, position INT, earlier_key INT)",
         },
         statements=(
-            """INSERT INTO type_changes_since SELECT time FROM (SELECT max(started_at) AS time FROM instances)
-                WHERE time NOT NULL""",
             """CREATE TRIGGER IF NOT EXISTS delete_type_changes AFTER DELETE ON instances
                 BEGIN DELETE FROM type_changes WHERE instance = old.key; END""",
         ),
