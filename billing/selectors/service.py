@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from uuid import UUID
@@ -33,8 +33,13 @@ class PricedPlan:
 
     plan: Plan
     current: CurrentPrices | None
-    rules: list[PriceRule]
     increases: dict[datetime, PriceChange]
+    size_names: Mapping[str, str]
+
+    @property
+    def rules(self) -> list[PriceRule]:
+        """The price list for all sizes."""
+        return describe_prices(self.current.prices, self.current.currency, self.size_names) if self.current else []
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +86,8 @@ def price_plans(plans: Iterable[Plan], organization_id: UUID, currency: str) -> 
         parts = replace(timeline, plans=[span], created_at=now, closes_at=NEVER).cut_between(now, NEVER)
         prices = parts[0].prices
         current = CurrentPrices(currency, prices, parts[0]) if prices else None
-        rules = describe_prices(prices, currency, size_names) if prices else []
         increases = PriceSchedule([(currency, terms) for terms in parts]).list_increases()
-        priced.append(PricedPlan(plan, current, rules, increases))
+        priced.append(PricedPlan(plan, current, increases, size_names))
     return priced
 
 

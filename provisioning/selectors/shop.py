@@ -10,6 +10,7 @@ from uuid import UUID
 
 from django.conf import settings
 from django.db.models import Q
+from django.utils import timezone
 
 from billing.entitlements import plan_of
 from billing.enums import Meter, PlanRequirement
@@ -29,7 +30,6 @@ from provisioning.domain import layouts
 from provisioning.models import Cluster, Size
 from provisioning.selectors.costs import footprint_of
 from tenants.actor import Actor
-from tenants.db_time import database_now
 from tenants.roles import Permission
 
 # An example's started instances and GiB of backups, beside a single node and beside a replicated cluster.
@@ -162,7 +162,8 @@ def bill_workload(priced: PricedPlan, workload: Workload, sizes: SizeRange) -> M
     """Return an average month of a workload on a plan."""
     if priced.current:
         return bill_month(priced.current.terms, workload, sizes.names)
-    now = database_now()
+    # Terms without prices bill nothing at any time, so the host's clock will do.
+    now = timezone.now()
     return bill_month(Terms(now, now, priced.plan.name, None), workload, sizes.names)
 
 

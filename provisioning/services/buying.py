@@ -96,10 +96,11 @@ def load_overview(actor: Actor) -> PlanOverview:
         return PlanOverview(limits)
     cards = list_cards(actor)
     others = [card.priced for card in cards if card.limits.slug != limits.slug]
+    own_plan = next((card.priced.plan for card in cards if card.limits.slug == limits.slug), None)
     return PlanOverview(
         limits,
         rules,
-        requirement=Plan.objects.get(pk=limits.slug).requirement,
+        requirement=(own_plan or Plan.objects.get(pk=limits.slug)).requirement,
         is_approved=service.is_approved(key),
         acceptance=service.find_acceptance(key),
         must_accept=not service.has_accepted(key, rules),
