@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 
 # In a node's data folder: the cluster is older than the connectors, or a copy. They are off until a person chooses.
@@ -18,7 +18,7 @@ NO_WEBHOOK: Final = "No deployed model has a webhook at this address, or the clu
 
 def is_run_by_cluster(connector_type: str, *, is_enabled: bool, runs_agents: bool) -> bool:
     """Return whether a cluster with this switch runs the connector of this type itself."""
-    if connector_type == AGENT_TYPE:
+    if connector_type in AGENT_TYPES:
         return is_enabled and runs_agents
     return is_enabled and connector_type in (REST_TYPE, WEBHOOK_TYPE)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
 from flowplane_engine.languages.bpmn.assignments import write_time
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.protocol.duties import Duty, Obstacle
@@ -120,7 +120,7 @@ def _ask_erasures(view: View) -> Duty:
 def _ask_connectors(view: View) -> Duty:
     if not view.connectors.is_enabled:
         return Duty()
-    for job_type in filter(view.connectors.runs, (REST_TYPE, AGENT_TYPE)):
+    for job_type in filter(view.connectors.runs, (REST_TYPE, *AGENT_TYPES)):
         if _has_row(view, "waits WHERE kind = 'job' AND name = ? AND state IN ('ready', 'activated')", job_type):
             return Duty(Obstacle.CONNECTOR)
     return Duty(has_senders=bool(view.connectors.catalogue.hooks))

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES, PROVIDERS, Provider
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import list_unreadable_headers
 
@@ -14,8 +16,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.languages.bpmn.document import XmlElement
 
-AGENT_TYPE: Final = "io.camunda.agenticai:aiagent-job-worker:1"
-PROVIDER: Final = "openaiCompatible"
 STORAGE: Final = "in-process"
 CONTEXT_VARIABLE: Final = "agentContext"
 RESULTS_VARIABLE: Final = "toolCallResults"
@@ -38,17 +38,15 @@ _CALL_ID: Final = re.compile(r"\btoolCall\s*\.\s*_meta\s*\.\s*id\b")
 _PROMPTS: Final = ("data.systemPrompt.prompt", "data.userPrompt.prompt")
 
 
-def is_agent(xml: XmlElement) -> bool:
-    """Return whether an element has the agent's job type."""
+def _read_job_type(xml: XmlElement) -> str:
     job = document.extension(xml, "taskDefinition")
-    return job is not None and document.attribute(job, "type") == AGENT_TYPE
+    return "" if job is None else document.attribute(job, "type")
 
 
 def may_be_agent(xml: XmlElement) -> bool:
-    """Return whether an ad hoc subprocess can get the agent's job type, perhaps from an expression."""
-    job = document.extension(xml, "taskDefinition")
-    job_type = "" if job is None else document.attribute(job, "type")
-    return AGENT_TYPE in job_type or (job_type.startswith("=") and not find_structural_fault(xml))
+    """Return whether an ad hoc subprocess can get an agent's job type, perhaps from an expression."""
+    job_type = _read_job_type(xml)
+    return any(it in job_type for it in AGENT_TYPES) or (job_type.startswith("=") and not find_structural_fault(xml))
 
 
 def has_input(xml: XmlElement, name: str) -> bool:
@@ -85,12 +83,13 @@ def find_structural_fault(xml: XmlElement) -> str:
 def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
     """Yield what an element asks of the agent in vain. Each text follows the element's name."""
     gateway = document.read_properties(xml).get(GATEWAY_PROPERTY)
-    if gateway and is_agent(xml.getparent()):
+    if gateway and _read_job_type(xml.getparent()) in AGENT_TYPES:
         yield f"is not offered to the chat model, because the built-in agent has no MCP or A2A tools ({gateway[:100]})"
-    if not is_agent(xml):
+    provider = PROVIDERS.get(_read_job_type(xml))
+    if provider is None:
         return
     inputs = _read_inputs(xml)
-    yield from (f"will get an incident, because it {fault}" for fault in _list_faults(xml, inputs))
+    yield from (f"will get an incident, because it {fault}" for fault in _list_faults(xml, provider, inputs))
     if inputs.get("data.userPrompt.documents", "").strip("= ") not in ("", "[]", "null"):
         yield "gets an incident whenever its prompt has documents, which the built-in agent cannot send"
     for target in _PROMPTS:
@@ -98,16 +97,27 @@ def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
             yield f"has a placeholder for the secret {secret[:100]} in {target}, where it stays plain text"
 
 
-def _list_faults(xml: XmlElement, inputs: dict[str, str]) -> Iterator[str]:
+def _list_faults(xml: XmlElement, provider: Provider, inputs: dict[str, str]) -> Iterator[str]:
     if fault := find_structural_fault(xml):
         yield fault
-    provider = inputs.get("provider.type", "")
-    if _is_other_constant(provider, PROVIDER):
-        yield f"has the provider {provider[:100]!r}: choose {PROVIDER}, with that provider's endpoint for OpenAI's API"
+    # After a wrong choice, the other settings belong to that choice.
+    yield from islice(_list_provider_faults(provider, inputs), 1)
     storage = inputs.get("data.memory.storage.type", "")
     if _is_other_constant(storage, STORAGE):
         yield f"has the memory {storage[:100]!r}: choose {STORAGE}"
     yield from list_unreadable_headers(xml)
+
+
+def _list_provider_faults(provider: Provider, inputs: dict[str, str]) -> Iterator[str]:
+    name = inputs.get("provider.type", "")
+    if _is_other_constant(name, provider.name):
+        yield f"has the provider {name[:100]!r}: choose {provider.name}, with that provider's endpoint for OpenAI's API"
+    for target, supported in provider.list_choices().items():
+        if _is_other_constant(source := inputs.get(target, ""), supported):
+            yield f"has {source[:100]!r} as {target}: choose {supported}"
+    for target, source in inputs.items():
+        if source and target.startswith(provider.prefix) and not provider.knows(target.removeprefix(provider.prefix)):
+            yield f"has the setting {target[:200]}, which the built-in agent lacks: remove it"
 
 
 def _is_other_constant(source: str, supported: str) -> bool:

@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -84,7 +84,7 @@ def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Itera
     """Describe what the settings of one BPMN element ask for in vain. `parts` are its XML elements."""
     job_types = [document.attribute(it, "type") for it in document.extensions(owner, "taskDefinition")]
     is_webhook = document.read_properties(owner).get("inbound.type") == WEBHOOK_TYPE
-    is_connector = is_webhook or REST_TYPE in job_types or AGENT_TYPE in job_types
+    is_connector = is_webhook or any(it in job_types for it in (REST_TYPE, *AGENT_TYPES))
     is_trigger = document.kind(owner) == "startEvent" and document.kind(owner.getparent()) == "process"
     for xml in parts:
         setting = (xml.get("key") or xml.get("name", "")) if is_connector and "value" in xml.attrib else ""

@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
 from flowplane_engine.node.gateway.calls.deployments import deploy_processes, deploy_resources
@@ -39,7 +39,7 @@ _AGENTS_OFF: Final = ModelWarning(
     "The cluster's own AI agent is switched off, so agents wait for a worker. "
     "Switch it on at the page Connectors, or with is_enabled and runs_agents in PATCH /view/v1/connectors.",
 )
-_WARNINGS: Final = {REST_TYPE: _SWITCHED_OFF, WEBHOOK_TYPE: _SWITCHED_OFF, AGENT_TYPE: _AGENTS_OFF}
+_WARNINGS: Final = {REST_TYPE: _SWITCHED_OFF, WEBHOOK_TYPE: _SWITCHED_OFF} | dict.fromkeys(AGENT_TYPES, _AGENTS_OFF)
 
 
 class _Mark:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.languages.bpmn import agent_settings, document, http_settings
+from flowplane_engine.languages.bpmn.agent_providers import PROVIDERS
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.reading.source import Source
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
@@ -244,8 +245,9 @@ def _read_version(key: int, process_id: str, file: bytes) -> ModelConnectors:
         element_id = document.attribute(xml, "id")
         if _names_type(extensions, http_settings.REST_TYPE):
             version.calls[http_settings.REST_TYPE, element_id] = CallingElement(find_places(xml, shared))
-        if _names_type(extensions, agent_settings.AGENT_TYPE):
-            version.calls[agent_settings.AGENT_TYPE, element_id] = _read_agent(xml, find_places(xml, shared))
+        for job_type, provider in PROVIDERS.items():
+            if _names_type(extensions, job_type):
+                version.calls[job_type, element_id] = _read_agent(xml, provider.name, find_places(xml, shared))
         if (settings := http_settings.read_webhook(xml)) is not None:
             faults = list(http_settings.list_webhook_faults(xml, settings))
             reference = http_settings.find_message_reference(xml)
@@ -264,9 +266,9 @@ def _names_type(extensions: XmlElement, job_type: str) -> bool:
     return any(job_type in it.get("type", "") for it in extensions.iter(f"{document.ZEEBE}*"))
 
 
-def _read_agent(xml: XmlElement, places: Places) -> CallingElement:
+def _read_agent(xml: XmlElement, provider_name: str, places: Places) -> CallingElement:
     """A model may have placeholders in a prompt, or for another provider. The agent does not need those secrets."""
-    server = ("provider", agent_settings.PROVIDER)
+    server = ("provider", provider_name)
     used = Counter({(path, name): count for (path, name), count in places.items() if path[:2] in (server, server[:1])})
     may_continue = agent_settings.has_input(xml, agent_settings.CONTEXT_VARIABLE)
     return CallingElement(used, agent_settings.find_structural_fault(xml), may_continue)

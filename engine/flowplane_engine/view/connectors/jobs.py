@@ -35,6 +35,7 @@ class TakenJob(msgspec.Struct, rename="camel"):
     """A job as the engine hands it out."""
 
     job_key: str
+    type: str
     process_instance_key: str
     process_definition_key: str
     process_definition_id: str
@@ -87,11 +88,9 @@ class ConnectorJob(ABC):
 
     Attributes:
         variable_names: those that a job of this connector needs.
-        url_path: where they have the server's address.
     """
 
     variable_names: ClassVar[tuple[str, ...]]
-    url_path: ClassVar[tuple[str, ...]]
 
     def __init__(self, job: TakenJob, element: CallingElement, state: ConnectorState) -> None:
         self._job = job
@@ -103,6 +102,11 @@ class ConnectorJob(ABC):
         self._read_clock = state.follower.estimate_now
         self._follower = state.follower
         self._retry_after_ms = 0
+
+    @property
+    @abstractmethod
+    def url_path(self) -> tuple[str, ...]:
+        """Where the job's variables have the server's address."""
 
     def find_host(self) -> str:
         """Return where the request goes, or "" if that is not valid."""

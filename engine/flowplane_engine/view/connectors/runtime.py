@@ -6,7 +6,7 @@ import asyncio
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.view.connectors.state import ConnectorState
 
@@ -19,7 +19,7 @@ class HttpConnectors(ConnectorState):
 
     async def run(self) -> None:
         """Run until this is cancelled."""
-        await asyncio.gather(self._run_rest_calls(), self._run_agents())
+        await asyncio.gather(self._run_rest_calls(), *map(self._run_agents, AGENT_TYPES))
 
     async def _run_rest_calls(self) -> None:
         await self.wait_for_calls(REST_TYPE)
@@ -28,12 +28,12 @@ class HttpConnectors(ConnectorState):
 
         await ConnectorWorker(self, REST_TYPE, RestJob).run()
 
-    async def _run_agents(self) -> None:
-        await self.wait_for_calls(AGENT_TYPE)
+    async def _run_agents(self, job_type: str) -> None:
+        await self.wait_for_calls(job_type)
         from flowplane_engine.view.connectors.agent.job import AgentJob  # noqa: PLC0415
         from flowplane_engine.view.connectors.worker import ConnectorWorker  # noqa: PLC0415
 
-        await ConnectorWorker(self, AGENT_TYPE, AgentJob).run()
+        await ConnectorWorker(self, job_type, AgentJob).run()
 
     @cached_property
     def inbound(self) -> InboundHooks:

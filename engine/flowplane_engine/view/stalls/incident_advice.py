@@ -59,6 +59,11 @@ _BY_MESSAGE: Final = (
     ),
     (
         "no_retries",
+        "^The built-in agent ",
+        "Correct the agent's settings in the model. To let this instance go on, edit the agent's variables, and retry.",
+    ),
+    (
+        "no_retries",
         "^The agent has reached its limit of model calls",
         "Read the conversation. To let it go on, raise limits.maxModelCalls in the agent's variable data, and retry.",
     ),

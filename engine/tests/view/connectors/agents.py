@@ -10,12 +10,14 @@ from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.view.connectors.agent.job import AgentJob
 from flowplane_engine.view.connectors.jobs import TakenJob
 from flowplane_engine.view.connectors.rest_client import RestClient
-from tests.languages.bpmn.build import ad_hoc, end, script_task, start, user_task
+from tests.languages.bpmn.build import ad_hoc, end, script_task, start, tag, user_task
 from tests.view.connectors.parts import EchoServer
 from tests.view.connectors.scenario import ConnectorScenario
 
 AGENT = "io.camunda.agenticai:aiagent-job-worker:1"
 SERVER = "provider.openaiCompatible"
+AGENT_V2 = "io.camunda.agenticai:aiagent:subprocess:2"
+CUSTOM_BACKEND = "provider.openai.backend.custom"
 FIND_ORDER = script_task(
     "find_order",
     "={order: number, total: 40}",
@@ -51,12 +53,29 @@ def agent(url, *tools, inputs=None, element_id="assistant", without="", **option
     }
     settings = {target: source for target, source in settings.items() if target.partition(".")[0] != without}
     template = {
+        "worker": AGENT,
         "results": "toolCallResults",
         "result": "={id: toolCall._meta.id, name: toolCall._meta.name, content: toolCallResult}",
         "outputs": {"agent": "=agent"},
     }
     paths = [it if isinstance(it, list) else [it] for it in tools or (FIND_ORDER, ASK_CLERK)]
-    return ad_hoc(element_id, *paths, worker=AGENT, inputs=settings | (inputs or {}), **template | options)
+    return ad_hoc(element_id, *paths, inputs=settings | (inputs or {}), **template | options)
+
+
+def agent_v2(url, *tools, inputs=None):
+    """Return an agent with the settings that the template of Camunda 8.10 writes."""
+    provider = {
+        "provider.type": "openai",
+        "provider.openai.api.type": "completions",
+        "provider.openai.api.completions.effort": "modelDefault",
+        "provider.openai.backend.type": "custom",
+        f"{CUSTOM_BACKEND}.endpoint": url,
+        f"{CUSTOM_BACKEND}.authentication.type": "apiKey",
+        f"{CUSTOM_BACKEND}.authentication.apiKey": "{{secrets.KEY}}",
+        "provider.openai.model.model": "small",
+    }
+    mark = tag("zeebe:agentDefinition", agentType="aiAgentSubProcess")
+    return agent(url, *tools, inputs=provider | (inputs or {}), without="provider", worker=AGENT_V2, extensions=mark)
 
 
 def call(name, arguments, call_id=None):
@@ -127,7 +146,7 @@ class AgentScenario(ConnectorScenario):
         element_id = job.owner.element.id
         inputs = msgspec.Raw(self.engine.job_variables(job))
         place = str(self.key), "1", "process", element_id, str(job.owner.key)
-        taken = TakenJob(str(job.key), *place, json.loads(job.headers), job.retries, inputs)
+        taken = TakenJob(str(job.key), job.type, *place, json.loads(job.headers), job.retries, inputs)
         work = AgentJob(taken, self.connectors.catalogue.versions[1].calls[AGENT, element_id], self.connectors)
         return asyncio.run(work.run(RestClient(self.connectors.networks), self.connectors.node))
 

@@ -50,7 +50,7 @@ class ConnectorScenario(ViewScenario):
         headers = json.loads(job.headers)
         inputs = msgspec.Raw(json.dumps(self.job_variables(job)).encode())
         taken = TakenJob(
-            str(job.key), str(key), "1", "process", "call", str(job.owner.key), headers, job.retries, inputs
+            str(job.key), REST, str(key), "1", "process", "call", str(job.owner.key), headers, job.retries, inputs
         )
         element = self.connectors.catalogue.versions[1].calls[REST, "call"]
         work = RestJob(taken, element, self.connectors)

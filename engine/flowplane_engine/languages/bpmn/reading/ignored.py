@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.agent_settings import AGENT_TYPE, list_unsupported_by_agent
+from flowplane_engine.languages.bpmn.agent_providers import AGENT_TYPES
+from flowplane_engine.languages.bpmn.agent_settings import list_unsupported_by_agent
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE, list_unsupported
 from flowplane_engine.languages.bpmn.missing_values import list_missing_values, list_passed_secrets
 from flowplane_engine.languages.bpmn.problems import name_kind, shorten
@@ -21,13 +22,15 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.warnings import Warnings
 
 _CONNECTOR_PREFIXES: Final = ("io.camunda:", "io.camunda.agenticai:")
-BUILT_IN_CONNECTORS: Final = (REST_TYPE, WEBHOOK_TYPE, AGENT_TYPE)
+BUILT_IN_CONNECTORS: Final = (REST_TYPE, WEBHOOK_TYPE, *AGENT_TYPES)
 
 _OWNERS: Final = {*BEHAVIORS, "sequenceFlow"}
 _JOBS: Final = {"serviceTask", "sendTask", "businessRuleTask", "scriptTask", "adHocSubProcess", *THROWING}
 # Each extension that the reader knows: its attributes, and the elements in which it has an effect (none: in all).
 _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "adHoc": ("activeElementsCollection outputCollection outputElement", {"adHocSubProcess"}),
+    # It only marks the element as an agent, which its job type says too.
+    "agentDefinition": ("agentType", {"adHocSubProcess"}),
     "assignmentDefinition": ("assignee candidateGroups candidateUsers", {"userTask"}),
     "calledDecision": ("decisionId resultVariable bindingType versionTag", {"businessRuleTask"}),
     "calledElement": (

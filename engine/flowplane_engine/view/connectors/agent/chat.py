@@ -8,27 +8,29 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.languages.bpmn.agent_settings import PROVIDER
 from flowplane_engine.languages.feel import EvaluationError, decode_json, encode_json, type_name
 from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.agent.conversation import Message, TokenUsage, ToolCall
 from flowplane_engine.view.connectors.agent.errors import AgentErrorCode, AgentFailed
 from flowplane_engine.view.connectors.agent.inputs import read_path
 from flowplane_engine.view.connectors.agent.tools import decode_arguments
-from flowplane_engine.view.connectors.content import read_context, to_text
+from flowplane_engine.view.connectors.content import to_text
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.rest_request import MAX_SECONDS, OutgoingRequest, read_target
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.connectors.agent.inputs import AgentInputs
+    from flowplane_engine.view.connectors.agent.server import ChatServerSettings
     from flowplane_engine.view.connectors.agent.tools import Tool
     from flowplane_engine.view.connectors.vault import Vault
     from flowplane_engine.view.outbound.http_client import Response
 
 _PATH: Final = "/chat/completions"
 _DEFAULT_SECONDS: Final = 180.0
-_PARAMETERS: Final = {"maxCompletionTokens": "max_completion_tokens", "temperature": "temperature", "topP": "top_p"}
+_NUMBERS: Final = ("max_completion_tokens", "temperature", "top_p")
+# What the template writes if nobody has chosen an effort.
+_DEFAULT_EFFORT: Final = "modelDefault"
 _TRANSIENT: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
 _MAX_REASON_LENGTH: Final = 500
 _MAX_NAME_LENGTH: Final = 200
@@ -82,39 +84,36 @@ class Answer(NamedTuple):
 
 
 def make_chat_request(
-    server: Json, inputs: AgentInputs, messages: list[Message], tools: dict[str, Tool]
+    server: ChatServerSettings, inputs: AgentInputs, messages: list[Message], tools: dict[str, Tool]
 ) -> OutgoingRequest:
-    """`server` has the provider's settings, with their secrets. Raises `Unusable`."""
-    address, _, query = _require(server, "endpoint").partition("?")
+    """Return the request for the next answer. Raises `Unusable`."""
+    address, _, query = server.require_text("endpoint").partition("?")
     url = address.rstrip("/").removesuffix(_PATH) + _PATH + (f"?{query}" if query else "")
     headers = {"content-type": "application/json", "accept": "application/json", "accept-encoding": "gzip"}
-    if key := to_text(read_path(server, "authentication.apiKey")).strip():
+    if key := to_text(server.read("api_key")).strip():
         headers |= content.read_headers({"authorization": f"Bearer {key}"})
-    headers |= content.read_headers(server.get("headers"))
+    headers |= content.read_headers(server.read("headers"))
     body = encode_json(_write_body(server, inputs, messages, tools))
     request = OutgoingRequest("POST", read_target(url), headers, body)
-    request.add_query(read_context(server.get("queryParameters"), "queryParameters"))
-    timeout_ms = content.read_duration(read_path(server, "timeouts.timeout"), f"provider.{PROVIDER}.timeouts.timeout")
+    request.add_query(server.read_context("query"))
+    timeout_ms = content.read_duration(server.read("timeout"), server.name_target("timeout"))
     request.read_seconds = min(timeout_ms / 1000 if timeout_ms > 0 else _DEFAULT_SECONDS, MAX_SECONDS)
     return request
 
 
-def _require(server: Json, path: str) -> str:
-    if not (text := to_text(read_path(server, path)).strip()):
-        raise Unusable(f"The value of provider.{PROVIDER}.{path} is missing.")
-    return text
-
-
-def _write_body(server: Json, inputs: AgentInputs, messages: list[Message], tools: dict[str, Tool]) -> Json:
-    parameters = read_context(read_path(server, "model.parameters"), "model.parameters")
-    body = dict(read_context(parameters.get("customParameters"), "customParameters"))
+def _write_body(
+    server: ChatServerSettings, inputs: AgentInputs, messages: list[Message], tools: dict[str, Tool]
+) -> Json:
+    body = dict(server.read_context("body"))
     # The response is read as a whole, and only the subprocess declares tools.
     for name in ("stream", "stream_options", "tools"):
         body.pop(name, None)
-    for name, member in _PARAMETERS.items():
-        if text := to_text(parameters.get(name)):
-            body[member] = _read_number(text, name)
-    body["model"] = _require(server, "model.model")
+    for name in _NUMBERS:
+        if text := to_text(server.read(name)):
+            body[name] = _read_number(text, server.name_target(name))
+    if (effort := to_text(server.read("effort"))) not in ("", _DEFAULT_EFFORT):
+        body["reasoning_effort"] = effort
+    body["model"] = server.require_text("model")
     body["messages"] = [_write_message(it) for it in messages]
     if tools:
         body["tools"] = [
@@ -129,13 +128,13 @@ def _write_body(server: Json, inputs: AgentInputs, messages: list[Message], tool
     return body
 
 
-def _read_number(text: str, name: str) -> Any:
+def _read_number(text: str, target: str) -> Any:
     try:
         number = decode_json(text.encode())
     except EvaluationError:
         number = None
     if type_name(number) != "number":
-        raise Unusable(f"The value of provider.{PROVIDER}.model.parameters.{name} must be a number.")
+        raise Unusable(f"The value of {target} must be a number.")
     return number
 
 

@@ -10,7 +10,6 @@ from flowplane_engine.languages.bpmn.agent_settings import (
     CONTEXT_VARIABLE,
     ELEMENTS_VARIABLE,
     INPUT_VARIABLES,
-    PROVIDER,
     RESULTS_VARIABLE,
     STORAGE,
 )
@@ -20,6 +19,7 @@ from flowplane_engine.view.connectors.content import is_true, read_context, to_t
 from flowplane_engine.view.connectors.errors import Unusable
 
 if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.agent_providers import Provider
     from flowplane_engine.protocol.types import Json
 
 VARIABLES: Final = (*INPUT_VARIABLES, RESULTS_VARIABLE, ELEMENTS_VARIABLE)
@@ -55,9 +55,10 @@ def read_path(values: Json, path: str) -> Any:
     return value
 
 
-def read_inputs(variables: Json) -> AgentInputs:
+def read_inputs(variables: Json, provider: Provider) -> AgentInputs:
     """Return an agent's settings. Raises `Unusable`."""
-    _read_choice(variables, "provider.type", PROVIDER)
+    for target, supported in provider.list_choices().items():
+        _read_choice(variables, target, supported)
     _read_choice(variables, "data.memory.storage.type", STORAGE)
     if read_path(variables, "data.userPrompt.documents"):
         raise Unusable("The built-in agent cannot send documents. Put their text into the prompt.")

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.languages.bpmn.agent_providers import PROVIDERS
 from flowplane_engine.languages.bpmn.agent_settings import (
     CONTEXT_VARIABLE,
     OWN_VARIABLES,
-    PROVIDER,
     RESPONSE_VARIABLE,
     RESULT_COUNT_HEADER,
     RESULTS_VARIABLE,
@@ -36,6 +36,7 @@ from flowplane_engine.view.connectors.agent.inputs import (
     read_path,
     read_results,
 )
+from flowplane_engine.view.connectors.agent.server import ChatServerSettings
 from flowplane_engine.view.connectors.agent.tools import (
     MAX_CALLS_PER_ANSWER,
     CallRefused,
@@ -65,9 +66,14 @@ class AgentJob(ConnectorJob):
     """Only the provider's settings get secrets, so neither the chat model nor the conversation has one."""
 
     variable_names = VARIABLES
-    url_path = ("provider", PROVIDER, "endpoint")
     # What a failed job stores, so that an answer counts even if it was of no use.
     _counted: Conversation | None = None
+
+    @property
+    def url_path(self) -> tuple[str, ...]:
+        """Where the job's variables have the endpoint."""
+        provider = PROVIDERS[self._job.type]
+        return "provider", provider.name, *provider.paths["endpoint"].split(".")
 
     async def _work(self, client: RestClient, node: NodeClient, back_off_ms: int) -> JobReport:
         try:
@@ -97,7 +103,7 @@ class AgentJob(ConnectorJob):
 
     async def _take_turn(self, client: RestClient) -> JobReport:
         variables = decode_json(bytes(self._job.variables))
-        inputs = read_inputs(variables)
+        inputs = read_inputs(variables, PROVIDERS[self._job.type])
         tools = read_tools(variables)
         results = read_results(variables)
         # The engine keeps the later results for the next job, which it makes as soon as this one is completed.
@@ -161,8 +167,11 @@ class AgentJob(ConnectorJob):
         conversation: Conversation,
         tools: dict[str, Tool],
     ) -> Answer:
-        settings = read_context(read_path(variables, f"provider.{PROVIDER}"), f"provider.{PROVIDER}")
-        server = self._vault.fill(settings, self._element.places, ("provider", PROVIDER))
+        provider = PROVIDERS[self._job.type]
+        target = f"provider.{provider.name}"
+        settings = read_context(read_path(variables, target), target)
+        filled = self._vault.fill(settings, self._element.places, ("provider", provider.name))
+        server = ChatServerSettings(provider, filled)
         request = make_chat_request(server, inputs, conversation.select_window(inputs.window_size), tools)
         try:
             response = await client.call(request, {"followRedirects": False}, self._vault)
