@@ -37,6 +37,10 @@ _INSTANCE_PATHS: Final = (
     "camunda.processInstance.key",
     "camunda.processInstance.businessId",
 )
+_CONVERSATION: Final = re.compile(r"\w*[aA]gent\.context\.conversation\b")
+_NO_CONVERSATION: Final = (
+    "which is null after the built-in agent: its messages are in context.messages, each with a role and a text"
+)
 _TRIGGER_PARTS: Final = ("condition", "timeCycle", "timeDate", "timeDuration")
 _CONNECTOR_REASONS: Final = _REASONS | {"secrets.": f"a secret is not a variable: {_USE_PLACEHOLDER}"}
 # Their results become workflow data, or go to a webhook's caller.
@@ -47,12 +51,14 @@ _WITHOUT_SECRETS: Final = re.compile(
 
 def list_missing_names(expression: str, *, is_connector: bool = False, has_instance: bool = True) -> Iterator[str]:
     """Describe the platform's names that a FEEL text reads. Each text follows the element's name."""
-    if "camunda" not in expression and not is_connector:
+    if "camunda" not in expression and "conversation" not in expression and not is_connector:
         return
     code = _STRING_OR_COMMENT.sub('""', expression)
     own_names = set(_OWN_NAME.findall(code.replace("`", "")))
     for written in _QUOTED_PATH.findall(code):
         path = "".join(written.replace("`", "").split())
+        if _CONVERSATION.match(path):
+            yield f"reads {shorten(path, _MAX_PATH_LENGTH)}, {_NO_CONVERSATION}"
         if path in _INSTANCE_PATHS:
             if not has_instance and "camunda" not in own_names:
                 yield f"reads {path}, which is null because this expression is evaluated outside of any instance"

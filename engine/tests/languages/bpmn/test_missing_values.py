@@ -27,6 +27,7 @@ def reading(source):
         ([reading("{{camunda.secrets.TOKEN}}")], "camunda.secrets.TOKEN"),
         ([reading('="https://" + `camunda` . vars.cluster.HOST')], "camunda.vars.cluster.HOST"),
         ([reading(f"=for i in 1..{LIMIT} return i")], LIMIT),
+        ([reading('=agent.context.conversation.messages[role = "user"]')], "are in context.messages"),
         ([reading("=camunda.processInstance.tags")], "camunda.processInstance.tags"),
         ([b.script_task("it", f"={LIMIT}", "a")], LIMIT),
         ([b.service_task("it", loop=b.loop("=[1]", until=f"={LIMIT}"))], LIMIT),
