@@ -69,6 +69,14 @@ def test_the_chat_model_gets_the_results_of_all_tools_together_and_in_its_order(
     assert "agentContext" not in scenario.variables(scenario.key)
 
 
+def test_later_steps_read_the_results_of_the_last_tools(scenario, chat):
+    """Camunda's example of an orchestrator routes a case by them."""
+    scenario.begin(agent(chat.script(answer(call("find_order", {"number": "6"}, "first")), answer(FIND), DONE)))
+
+    found = {"id": FIND["id"], "name": "find_order", "content": {"order": "7", "total": 40}}
+    assert scenario.variables(scenario.key)["toolCallResults"] == [found]
+
+
 def test_a_tool_is_described_by_its_element_and_its_calls_of_from_ai(scenario, chat):
     inputs = {
         "a": '=fromAi(toolCall.kind, "Which", "string", {enum: ["x", "y"]}) + fromAi(toolCall.kind)',

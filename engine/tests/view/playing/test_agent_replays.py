@@ -83,7 +83,7 @@ def test_the_results_of_the_tools_are_as_the_agent_has_left_them(tmp_path, chat,
     scenario = AgentPlayScenario(tmp_path)
     assistant = agent(chat.script(answer(FIND), DONE), outputs=outputs)
     scenario.record(assistant, b.task("next"), b.end())
-    checked = b.task("next", outputs={"none": "=assert(1, toolCallResults = [])"})
+    checked = b.task("next", outputs={"total": "=assert(1, toolCallResults.content.total = [40])"})
 
     assert scenario.judge(assistant, checked, b.end()).verdict == "same_path"
 

@@ -145,6 +145,8 @@ class AgentJob(ConnectorJob):
             return _make_completion(written, activateElements=elements, isCancelRemainingInstances=must_cancel)
         response = _describe_response(answer, conversation, inputs, self._vault)
         written[RESPONSE_VARIABLE] = response
+        # The output collection leaves the subprocess, and later steps may decide by it.
+        written[RESULTS_VARIABLE] = results[:count]
         return self._handle_error(response, {}, None) or _make_completion(
             written, isCompletionConditionFulfilled=True, isCancelRemainingInstances=must_cancel
         )
