@@ -82,9 +82,9 @@ def find_structural_fault(xml: XmlElement) -> str:
 
 def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
     """Yield what an element asks of the agent in vain. Each text follows the element's name."""
-    gateway = document.read_properties(xml).get(GATEWAY_PROPERTY)
-    if gateway and _read_job_type(xml.getparent()) in AGENT_TYPES:
-        yield f"is not offered to the chat model, because the built-in agent has no MCP or A2A tools ({gateway[:100]})"
+    parent = xml.getparent()
+    if parent is not None and _read_job_type(parent) in AGENT_TYPES:
+        yield from _list_unsupported_in_tool(xml)
     provider = PROVIDERS.get(_read_job_type(xml))
     if provider is None:
         return
@@ -95,6 +95,13 @@ def list_unsupported_by_agent(xml: XmlElement) -> Iterator[str]:
     for target in _PROMPTS:
         for secret in list_secrets(inputs.get(target, ""))[:1]:
             yield f"has a placeholder for the secret {secret[:100]} in {target}, where it stays plain text"
+
+
+def _list_unsupported_in_tool(xml: XmlElement) -> Iterator[str]:
+    if gateway := document.read_properties(xml).get(GATEWAY_PROPERTY):
+        yield f"is not offered to the chat model, because the built-in agent has no MCP or A2A tools ({gateway[:100]})"
+    if _read_inputs(xml).get("storeResponse", "").strip("= ") == "true":
+        yield "stores its response as a document, but the chat model gets only its reference: return the body instead"
 
 
 def _list_faults(xml: XmlElement, provider: Provider, inputs: dict[str, str]) -> Iterator[str]:

@@ -77,6 +77,20 @@ def test_later_steps_read_the_results_of_the_last_tools(scenario, chat):
     assert scenario.variables(scenario.key)["toolCallResults"] == [found]
 
 
+def test_the_chat_model_is_told_that_it_gets_no_content_of_a_document(scenario, chat):
+    """It would otherwise answer as if it had read the page."""
+    fetch = b.script_task(
+        "fetch", '={pages: [{"camunda.document.type": "camunda", documentId: "7"}]}', "toolCallResult"
+    )
+
+    scenario.begin(agent(chat.script(answer(call("fetch", {}), FIND), DONE), fetch, FIND_ORDER))
+
+    (_, with_document), without = chat.last_messages[-2:]
+    assert '"documentId":"7"' in with_document
+    assert with_document.endswith("You cannot read its content.")
+    assert without == FOUND
+
+
 def test_a_tool_is_described_by_its_element_and_its_calls_of_from_ai(scenario, chat):
     inputs = {
         "a": '=fromAi(toolCall.kind, "Which", "string", {enum: ["x", "y"]}) + fromAi(toolCall.kind)',

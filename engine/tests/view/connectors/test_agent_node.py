@@ -61,6 +61,13 @@ def test_a_deployment_warns_of_what_the_agent_cannot_do(client, options, warning
     assert warning in found
 
 
+@pytest.mark.parametrize(("source", "count"), [("=true", 1), ("true", 1), ("=false", 0)])
+def test_a_deployment_warns_of_a_tool_that_stores_its_response_as_a_document(client, source, count):
+    tool = rest_task("http://127.0.0.1", {"storeResponse": source})
+    found = client.list_warnings(b.process(b.start(), agent("http://127.0.0.1", tool)))
+    assert ["gets only its reference" in it for it in found] == [True] * count
+
+
 def test_a_deployment_warns_of_a_tool_that_stands_for_another_server(client):
     gateway = b.tag("zeebe:property", name="io.camunda.agenticai.gateway.type", value="mcpClient")
     tool = b.task("files", extensions=b.tag("zeebe:properties", gateway))

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 from flowplane_engine.languages.bpmn.agent_providers import PROVIDERS
 from flowplane_engine.languages.bpmn.agent_settings import (
     CONTEXT_VARIABLE,
@@ -59,6 +60,7 @@ _CALL_ID: Final = re.compile(r"[\w.:-]{1,200}", re.ASCII)
 _CODE_FENCE: Final = re.compile(r"\A```(?:json)?|```\Z")
 _NO_RESULT: Final = "The tool has finished, and has returned no result."
 _CANCELLED: Final = "The tool was cancelled before it had a result."
+_ONLY_REFERENCE: Final = "\nThis result has only the reference of a document. You cannot read its content."
 _NO_PAYLOAD: Final = "An event has occurred in the process."
 
 
@@ -213,6 +215,8 @@ def _add_results(conversation: Conversation, results: list[Json], inputs: AgentI
     for result in results[conversation.read_results :]:
         call_id = to_text(result.get("id"))
         text = to_text(result.get("content"))
+        if f'"{REFERENCE_MARK}"' in text:
+            text += _ONLY_REFERENCE
         if call_id in awaited:
             texts.setdefault(call_id, text or _NO_RESULT)
         elif call_id in closed:
