@@ -123,6 +123,7 @@ MIDDLEWARE = [
     "allauth.account.middleware.AccountMiddleware",
     "tenants.auth.activity.SessionActivityMiddleware",
     "config.web.confinement.ConfinementMiddleware",
+    "config.web.unconfirmed_accounts.UnconfirmedAccountMiddleware",
     "tenants.auth.second_factor.SecondFactorMiddleware",
     "tenants.typed_numbers.NumberLocaleMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",

@@ -7,9 +7,8 @@ from django.urls import include, path, re_path
 from console.views.access import first_visit, provider_sign_in, sign_in, unconfirmed_accounts
 
 urlpatterns = [
-    # These take the place of allauth's pages with the same addresses.
+    # This takes the place of allauth's page with the same address.
     re_path(r"^confirm-email/(?P<key>[-:\w]+)/$", first_visit.ConfirmAddress.as_view(), name="account_confirm_email"),
-    path("email/", unconfirmed_accounts.AddressesPage.as_view(), name="account_email"),
     path("", include("allauth.account.urls")),
     path("demo/", first_visit.demo_sign_in, name="demo_sign_in"),
     path("company-address/<uuid:membership_id>/", unconfirmed_accounts.prove_address, name="company_address"),

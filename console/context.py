@@ -27,7 +27,7 @@ from provisioning import selectors as fleet
 from provisioning.selectors.service_notices import NoticeDetail, current_notices, public_notices
 from tenants import selectors
 from tenants.actor import Actor
-from tenants.auth import actor_of, known_memberships, sign_up
+from tenants.auth import actor_of, chosen_organization_id, known_memberships, sign_up
 from tenants.paging import Page
 from tenants.roles import Permission
 
@@ -54,6 +54,12 @@ class PageFrame:
     def organization(self) -> Any:
         """The current organization, or None."""
         return next((row for row in self.organizations if row.id == self.actor.organization_id), None)
+
+    @property
+    def organization_name(self) -> str:
+        """The name of the current organization, or of the one whose requirement the session has yet to meet."""
+        shown_id = self.actor.organization_id or chosen_organization_id(self._request)
+        return next((row.name for row in self.organizations if row.id == shown_id), "No organization")
 
     @property
     def notices(self) -> Sequence[NoticeDetail]:

@@ -41,7 +41,6 @@ class Actor:
         limits: the clusters that exist for this actor, or None for all.
         reload: authenticates the request's caller again, for a response that outlasts its transaction.
         has_lost_organization: the user is no longer a member of the organization that their session has selected.
-        proven_membership_ids: the memberships for which the user's session has proven the company address.
     """
 
     kind: PrincipalKind
@@ -60,7 +59,6 @@ class Actor:
     limits: Limits | None = None
     reload: Callable[[], Actor] | None = field(default=None, compare=False, repr=False)
     has_lost_organization: bool = False
-    proven_membership_ids: frozenset[str] = frozenset()
 
     def __post_init__(self) -> None:
         """Take the permissions over the whole organization from a limited actor, however it was authenticated."""

@@ -13,8 +13,10 @@ from django.db import transaction
 from django.db.models import Q
 from django.db.models.functions import Now
 
-from tenants.models import AddressLoss, FormerAddress, Invitation, User
+from tenants.models import AddressLoss, FormerAddress, Invitation, Membership, ScimUser, User
+from tenants.models.organizations import IS_ACCOUNT_UNCONFIRMED
 from tenants.scoping import acting_as, acting_in
+from tenants.verified_domains import is_verified_address
 
 LEAVING = (AddressLoss.LEFT, AddressLoss.DELETED)
 # The former addresses whose mailbox may be somebody else's.
@@ -49,9 +51,48 @@ def is_lost(user: User, address: str) -> bool:
         return FormerAddress.objects.filter(IS_LOST, account_id=user.pk, address=address).exists()
 
 
+def list_unconfirmed_memberships(user: User) -> list[Membership]:
+    """Return the memberships in which the account is unconfirmed, oldest first. No query for an unmarked account."""
+    if not user.unconfirmed_organization_ids:
+        return []
+    with transaction.atomic(), acting_as(user.pk):
+        marked = Membership.objects.filter(IS_ACCOUNT_UNCONFIRMED, user=user)
+        return list(marked.select_related("organization", "user").order_by("created_at"))
+
+
 @transaction.atomic
+def find_company_address(member: Membership) -> str:
+    """Return the address that the organization controls for this member, or "". It needs no scope."""
+    with acting_in(member.organization_id):
+        entry = ScimUser.objects.for_organization(member.organization_id).filter(user=member.user_id).first()
+        return choose_company_address(member, entry)
+
+
+def choose_company_address(member: Membership, entry: ScimUser | None) -> str:
+    """Return `find_company_address` for a caller that has the member's entry in the directory.
+
+    The account's own address comes last. It counts only if no other is in a verified domain, because that one could be
+    the mailbox of an earlier holder who still works for the company.
+    """
+    if given := (entry.address if entry else "") or member.awaited_address or member.provider_address:
+        return given
+    own = [it for it in confirmed_addresses(member.user) if is_verified_address(member.organization_id, it)]
+    return own[0] if len(own) == 1 else ""
+
+
 def may_recover(user: User, address: str) -> bool:
     """Return whether whoever reads this mailbox may get into the account.
+
+    Any address of an unconfirmed account but the company's may be that of an earlier holder.
+    """
+    mailbox = mailbox_of(address, user.pk)
+    company_mailboxes = {mailbox_of(find_company_address(it), user.pk) for it in list_unconfirmed_memberships(user)}
+    return company_mailboxes <= {mailbox} and is_still_held(user, address)
+
+
+@transaction.atomic
+def is_still_held(user: User, address: str) -> bool:
+    """Return whether the account has this address, and nothing suggests that it has changed hands.
 
     An unconfirmed address of a confirmed account may be mistyped, and a member's former one may have a new holder.
     """

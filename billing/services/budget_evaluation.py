@@ -22,6 +22,7 @@ from tenants.actor import SYSTEM
 from tenants.models import MailKind, Membership, OutgoingMail
 from tenants.models.organizations import IS_UNLIMITED
 from tenants.periodic import claim
+from tenants.recipients import list_addresses
 from tenants.roles import PERMISSIONS, Permission
 
 # Instances are counted by the hour.
@@ -122,7 +123,7 @@ def _list_addresses(row: BudgetThreshold) -> list[str]:
     addresses = set(list_recipients(row.organization_id))
     if row.action != BudgetAction.TELL:
         members = Membership.objects.for_organization(row.organization_id).filter(IS_UNLIMITED)
-        addresses.update(members.filter(role__in=_DECIDERS, user__is_active=True).values_list("user__email", flat=True))
+        addresses.update(list_addresses(members.filter(role__in=_DECIDERS, user__is_active=True)))
     return sorted(addresses)
 
 

@@ -1,4 +1,4 @@
-"""What a session from an organization's identity provider can reach. Every route that is not named here is refused.
+"""What a session from an organization's identity provider can reach. Every route of the account is refused.
 
 Whoever runs the provider can sign in as anybody at its domains. So the session is worth one membership, and nothing of
 the account. `tenants.auth.gate` hides the user's other memberships from the routes that remain.
@@ -6,7 +6,6 @@ the account. `tenants.auth.gate` hides the user's other memberships from the rou
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from typing import Any
 
@@ -17,22 +16,10 @@ from django.shortcuts import render
 
 from config.web.problems import HttpProblem, to_json
 from tenants.auth import gate
+from tenants.auth.routes import is_account_route
 from tenants.errors import SessionConfined
 from tenants.services.federation.identity_providers import are_providers_allowed
 
-# Beside every view that is made with `organization_page`.
-_PAGES = frozenset(
-    {
-        *("account_logout", "sso_discover", "sso_login", "sso_callback", "sso_metadata", "healthz", "readyz"),
-        *("console:home", "console:organization_switch", "console:manual", "console:closure", "console:plans"),
-        *("console:cluster_live", "console:form_frame", "console:form_session"),
-    }
-)
-_API = re.compile(
-    r"api/v1/(me|invitations|invitations/<uuid.*|(api-credentials|audit-events|backups|billing|catalogue|clusters"
-    r"|domains|find|groups|members|metrics|notices|notifications|openapi|operations|organizations/current|trust"
-    r"|departures|logins|scim-tokens|webhooks)([/.].*)?)"
-)
 _MESSAGE = (
     "You signed in through an organization’s identity provider, which opens only that organization. "
     "For your account and other organizations, sign in with your password or passkey."
@@ -49,18 +36,14 @@ class ConfinementMiddleware:
         """Pass the request on. The check needs the resolved view."""
         return self._get_response(request)
 
-    def process_view(self, request: HttpRequest, view: Callable[..., Any], *_: Any) -> HttpResponse | None:
+    def process_view(self, request: HttpRequest, *_: Any) -> HttpResponse | None:
         """Return the refusal, or None."""
         if not (request.session.session_key and gate.provider_session(request)):
             return None
         if not (request.user.is_authenticated and are_providers_allowed()):
             logout(request)
             return None
-        match = request.resolver_match
-        assert match is not None
-        if hasattr(view, "is_organization_page") or match.view_name in _PAGES or _API.fullmatch(match.route):
-            return None
-        if (request.method, match.route) == ("GET", "api/v1/organizations"):
+        if not is_account_route(request):
             return None
         if request.path.startswith("/api/"):
             return to_json(HttpProblem(SessionConfined.http_status, SessionConfined.code, _MESSAGE))

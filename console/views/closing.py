@@ -21,7 +21,6 @@ from provisioning.api.schemas.closures import ClosureSchema
 from provisioning.services.closing import requests
 from provisioning.services.closing.requests import SubjectKind
 from tenants.actor import Actor
-from tenants.errors import RequirementUnmet
 from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
 from tenants.services.closures import find_closure, presented_closure
@@ -66,8 +65,6 @@ def _close(request: HttpRequest, actor: Actor, kind: SubjectKind) -> HttpRespons
             context["clusters"] = selectors.clusters_of(actor, Page(limit=MAX_LIMIT)).items
         try:
             context["shown"] = preview()
-        except RequirementUnmet:
-            raise  # its own page has the button for the next step
         except ControlPlaneError as error:
             context["refusal"] = error.message
     return render(request, "console/closing.html", context, status=status_of(form))

@@ -56,6 +56,11 @@ def _read_refresh(request: HttpRequest) -> Refresh | None:
     return Refresh.ATTENDED if cause == "attended-refresh" else Refresh.UNATTENDED
 
 
+def show_requirement(request: HttpRequest, unmet: RequirementUnmet) -> HttpResponse:
+    """Return the page that says what the session lacks, with a button for the next step."""
+    return render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
+
+
 def user_page[**P](view: ActorView[P]) -> PlainView[P]:
     """Decorate a view that requires a signed-in user, with or without an organization."""
 
@@ -67,7 +72,7 @@ def user_page[**P](view: ActorView[P]) -> PlainView[P]:
             with refreshing(_read_refresh(request)):
                 response = _call_as(view, request, actor, *args, **kwargs)
         except RequirementUnmet as unmet:
-            response = render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
+            response = show_requirement(request, unmet)
         if not response.has_header("Cache-Control"):
             patch_cache_control(response, private=True, no_cache=True)
         return response
@@ -97,7 +102,7 @@ def organization_page[**P](view: ActorView[P]) -> PlainView[P]:
                 raise
         return _call_as(view, request, switched, *args, **kwargs)
 
-    wrapper.is_organization_page = True  # type: ignore[attr-defined]  # read by `config.web.confinement`
+    wrapper.is_organization_page = True  # type: ignore[attr-defined]  # read by `tenants.auth.routes`
     return wrapper
 
 

@@ -126,9 +126,14 @@ def query_affected(row: Announcement) -> QuerySet[Organization]:
 
 
 def query_recipients(row: Announcement) -> QuerySet[User]:
+    """Return the accounts of `query_readers`."""
+    return User.objects.filter(pk__in=query_readers(row).values("user"))
+
+
+def query_readers(row: Announcement) -> QuerySet[Membership]:
     """Return the owners and admins to mail. Those who were told before stay, even if their cluster has moved since."""
     told = OutgoingMail.objects.filter(kind=MailKind.SERVICE_NOTICE, subject_id__startswith=str(row.pk))
     members = Membership.objects.filter(
         Q(organization__in=query_affected(row)) | Q(user__in=told.values("user")), role__in=(Role.OWNER, Role.ADMIN)
     )
-    return User.objects.filter(pk__in=members.values("user"), is_active=True)
+    return members.filter(user__is_active=True)

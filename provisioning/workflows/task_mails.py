@@ -95,8 +95,7 @@ def _record(row: TaskSubscription, counter: int) -> None:
     stored.update(counter=counter)
     untold = stored.exclude(mailed_counter=counter).filter(Q(mailed_at=None) | Q(mailed_at__lte=Now() - MAIL_INTERVAL))
     if counter and untold.update(mailed_counter=counter, mailed_at=Now()):
-        user = row.membership.user
-        tenancy.queue_mail(kind=MailKind.TASKS_WAITING, address=user.email, user=user, subject_id=str(row.pk))
+        tenancy.queue_member_mail(kind=MailKind.TASKS_WAITING, member=row.membership, subject_id=str(row.pk))
 
 
 def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:

@@ -24,7 +24,7 @@ from tenants.admin.forms import ReasonForm, RolesField
 from tenants.admin.impact import Impact, on_one
 from tenants.auth import ORGANIZATION_KEY, support_session
 from tenants.models import Membership, Organization, User
-from tenants.recovery import may_recover
+from tenants.recovery import is_still_held, may_recover
 from tenants.roles import Role
 from tenants.services import accounts, organizations, support_access
 from tenants.services.operator import operator_tokens, support
@@ -294,6 +294,8 @@ class UserAdmin(OperatorAdmin):
         """Show whether the primary address can reset the password, with a link to unblock it."""
         if may_recover(user, user.email):
             return "Allowed"
+        if is_still_held(user, user.email):
+            return "Only through the company address, until the organization’s owner has reviewed the account"
         url = reverse("admin:tenants_user_unblock_address", args=[user.pk])
         return format_html('Blocked, because the address may have a new holder. <a href="{}">Unblock address</a>', url)
 

@@ -38,6 +38,7 @@ ORGANIZATION_HEADER = "X-Organization"
 REQUEST_ORGANIZATION_KEY = "flowplane.organization_id"
 _MEMBERSHIPS_KEY = "flowplane.memberships"
 _UNMET_KEY = "flowplane.unmet_requirement"
+_CHOSEN_KEY = "flowplane.chosen_organization_id"
 # No organization's rules keep a user from these.
 _ACCOUNT_ROUTES = re.compile("/api/v1/(me(/.*)?|organizations|invitations/accept)")
 REQUEST_ID_KEY = "flowplane.request_id"
@@ -87,6 +88,11 @@ def raise_unmet_requirement(request: HttpRequest) -> None:
         raise unmet
 
 
+def chosen_organization_id(request: HttpRequest) -> UUID | None:
+    """Return the organization that `actor_of` has tried, even if the session does not meet its requirements."""
+    return request.META.get(_CHOSEN_KEY)
+
+
 def known_memberships(request: HttpRequest) -> list[Membership] | None:
     """Return the user's memberships as `actor_of` read them, unless this request may have changed them since."""
     return request.META.get(_MEMBERSHIPS_KEY) if request.method == "GET" else None
@@ -111,6 +117,7 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     membership = _membership(memberships, organization)
     unmet = gate.unmet_requirement(request, membership) if membership else None
     request.META.setdefault(_UNMET_KEY, unmet)  # later calls only search the user's other organizations
+    request.META.setdefault(_CHOSEN_KEY, membership.organization_id if membership else None)
     actor = actor_for(request, user, None if unmet else membership)
     if actor.organization_id is None and (granted := support_session.permissions_in(request, user, organization)):
         actor = replace(actor, kind=PrincipalKind.OPERATOR, organization_id=UUID(organization), permissions=granted)
@@ -172,7 +179,6 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
         limits=membership.effective_limits if membership else None,
         is_closing=is_closing,
         is_confined=is_confined,
-        proven_membership_ids=gate.proven_membership_ids(request),
         suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),

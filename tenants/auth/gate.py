@@ -9,7 +9,8 @@ from rest_framework.request import Request
 
 from tenants.auth import required_factor
 from tenants.errors import CompanyAddressRequired, ProviderRequired, RequirementUnmet, SignInNeeded
-from tenants.models import Membership
+from tenants.models import Membership, User
+from tenants.recovery import list_unconfirmed_memberships
 from tenants.roles import Role
 from tenants.services.federation.company_addresses import ask_for_proof
 from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
@@ -50,14 +51,24 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
     return _unmet_provider(membership) or _unmet_address(request, membership) or required_factor.unmet(membership)
 
 
+def unmet_account_requirement(request: HttpRequest) -> CompanyAddressRequired | None:
+    """Return why this session may not see or change its account, or None. Each mark needs its own proof."""
+    marked = list_unconfirmed_memberships(request.user) if isinstance(request.user, User) else []
+    for membership in marked:
+        if not has_proven_address(request, membership):
+            return ask_for_proof(membership, "let you see or change the account")
+    return None
+
+
 def record_proven_address(request: HttpRequest, membership: Membership) -> None:
     """Let this session open a membership whose account is unconfirmed."""
-    request.session[_PROVEN_ADDRESSES_KEY] = sorted({*proven_membership_ids(request), str(membership.pk)})
+    proven = request.session.get(_PROVEN_ADDRESSES_KEY, [])
+    request.session[_PROVEN_ADDRESSES_KEY] = sorted({*proven, str(membership.pk)})
 
 
-def proven_membership_ids(request: HttpRequest | Request) -> frozenset[str]:
-    """Return the memberships whose mailed link this session has opened."""
-    return frozenset(getattr(request, "session", {}).get(_PROVEN_ADDRESSES_KEY, []))
+def has_proven_address(request: HttpRequest | Request, membership: Membership) -> bool:
+    """Return whether this session has opened the link that was mailed for the membership."""
+    return str(membership.pk) in getattr(request, "session", {}).get(_PROVEN_ADDRESSES_KEY, [])
 
 
 def _unmet_provider(membership: Membership) -> ProviderRequired | None:
@@ -73,6 +84,6 @@ def _unmet_provider(membership: Membership) -> ProviderRequired | None:
 
 
 def _unmet_address(request: HttpRequest | Request, membership: Membership) -> CompanyAddressRequired | None:
-    if not membership.is_account_unconfirmed or str(membership.pk) in proven_membership_ids(request):
+    if not membership.is_account_unconfirmed or has_proven_address(request, membership):
         return None
     return ask_for_proof(membership, "open that organization")

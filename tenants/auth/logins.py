@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 from dataclasses import replace
 from typing import Any
@@ -13,12 +12,11 @@ from rest_framework.request import Request
 from common.errors import NotPermitted
 from tenants.actor import Actor
 from tenants.auth import gate
+from tenants.auth.routes import is_account_route
 from tenants.errors import InvalidToken
 from tenants.models import Login
 from tenants.roles import API_SCOPES, Role
 from tenants.tokens.logins import ENDED
-
-_ACCOUNT_REQUESTS = re.compile(r"\w+ /api/v1/(me/.+|invitations/accept)|POST /api/v1/organizations")
 
 
 def require_usable(request: Request, login: Login) -> None:
@@ -35,7 +33,7 @@ def require_usable(request: Request, login: Login) -> None:
     # A cookie that comes with the token must not count.
     if not login.subject_digest and (unmet := gate.unmet_requirement(HttpRequest(), membership)):
         raise InvalidToken(f"{unmet.message} Log in again.")
-    if _ACCOUNT_REQUESTS.fullmatch(f"{request.method} {request.path_info}"):
+    if is_account_route(request):
         raise NotPermitted(
             "A command-line login gives access to one organization, but not to your account. Use the console."
         )

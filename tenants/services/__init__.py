@@ -18,7 +18,7 @@ from tenants.services.credentials import (
     update_credential,
 )
 from tenants.services.invitations import accept_invitation, invite_member, resend_invitation, revoke_invitation
-from tenants.services.mails import queue_mail, send_overdue_mail
+from tenants.services.mails import queue_mail, queue_member_mail, send_overdue_mail
 from tenants.services.notifications import mark_notifications_read
 from tenants.services.organizations import (
     change_role,
@@ -44,6 +44,7 @@ __all__ = [
     "mark_notifications_read",
     "open_audience",
     "queue_mail",
+    "queue_member_mail",
     "record_account_change",
     "remove_member",
     "rename_organization",

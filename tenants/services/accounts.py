@@ -38,6 +38,11 @@ def end_session(*, actor: Actor, session_id: int) -> None:
 def end_all_sessions(*, user: User) -> None:
     """Sign the user out of every browser, and end their logins."""
     Login.objects.filter(membership__user=user).delete()
+    end_browser_sessions(user=user)
+
+
+def end_browser_sessions(*, user: User) -> None:
+    """Sign the user out of every browser."""
     for session in UserSession.objects.filter(user=user):
         session.end()
 

@@ -19,7 +19,7 @@ from tenants.db_time import database_now
 from tenants.models import Closure, ClosureState, MailKind, Membership, Organization, OutgoingMail, User
 from tenants.roles import Role
 from tenants.scoping import scope
-from tenants.services.mails import queue_mail
+from tenants.services.mails import queue_mail, queue_member_mail
 
 
 def undo_window() -> timedelta:
@@ -100,11 +100,13 @@ def restart_windows() -> None:
 
 def announce(closure: Closure) -> None:
     """Mail a closure's state and its link to the organization's members except task workers, or to the account."""
-    readers = Q(memberships__organization=closure.subject_id, memberships__role__in=set(Role) - {Role.TASK_WORKER})
-    concerned = Q(pk=closure.account_id) if closure.account_id else readers
-    for user in User.objects.filter(concerned):
-        if user.is_active or closure.account_id:
+    if closure.account_id:
+        for user in User.objects.filter(pk=closure.account_id):
             queue_mail(kind=MailKind.CLOSURE, address=user.email, user=user, subject_id=str(closure.pk))
+        return
+    members = Membership.objects.filter(organization=closure.subject_id, user__is_active=True)
+    for member in members.exclude(role=Role.TASK_WORKER).select_related("user"):
+        queue_member_mail(kind=MailKind.CLOSURE, member=member, subject_id=str(closure.pk))
 
 
 def register_topic() -> None:

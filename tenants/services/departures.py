@@ -28,7 +28,7 @@ from tenants.models.organizations import IS_UNLIMITED
 from tenants.roles import Permission, Role
 from tenants.services.accounts import find_owner
 from tenants.services.former_addresses import addresses_of, former_addresses, record_loss
-from tenants.services.mails import queue_mail
+from tenants.services.mails import queue_member_mail
 
 Item = Credential | Webhook | ScimToken
 # Whoever has done one of these knows a secret, or has chosen who gets access or data.
@@ -96,7 +96,7 @@ def record_departure(member: Membership) -> None:
             IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
         )
         for admin in admins.exclude(pk=member.pk).select_related("user"):
-            queue_mail(kind=MailKind.DEPARTURE, address=admin.user.email, user=admin.user, subject_id=str(member.pk))
+            queue_member_mail(kind=MailKind.DEPARTURE, member=admin, subject_id=str(member.pk))
 
 
 def recall_departure(organization_id: UUID, address: str) -> None:

@@ -8,9 +8,14 @@ from celery import current_app
 from django.db import transaction
 
 from tenants import mail
-from tenants.models import Invitation, MailKind, OutgoingMail, User
+from tenants.models import Invitation, MailKind, Membership, OutgoingMail, User
+from tenants.recipients import choose_address, list_account_addresses
 
 DELIVER = "tenants.deliver_mail"
+# These are about their address, so no other can take its place.
+_ADDRESS_KINDS = frozenset(
+    {MailKind.CONFIRM_ADDRESS, MailKind.RESET_PASSWORD, MailKind.COMPANY_ADDRESS, MailKind.ADDRESS_CHANGED}
+)
 
 
 def queue_mail(
@@ -24,9 +29,21 @@ def queue_mail(
     """Queue a mail. Neither the row nor the task message contains its text.
 
     Args:
+        user: the account that the mail is for. If it is unconfirmed, its company addresses replace `address`.
         subject_id: what the mail refers to besides its user or invitation: the id of a row, or a notice name.
     """
-    row = OutgoingMail(kind=kind.value, address=address, user=user, invitation=invitation, subject_id=subject_id)
+    addresses = list_account_addresses(user, address) if user and kind not in _ADDRESS_KINDS else [address]
+    for chosen in addresses:
+        _queue(OutgoingMail(kind=kind.value, address=chosen, user=user, invitation=invitation, subject_id=subject_id))
+
+
+def queue_member_mail(*, kind: MailKind, member: Membership, subject_id: str) -> None:
+    """Queue an organization's mail to one of its members."""
+    if address := choose_address(member):
+        _queue(OutgoingMail(kind=kind.value, address=address, user=member.user, subject_id=subject_id))
+
+
+def _queue(row: OutgoingMail) -> None:
     row.save(force_insert=True)
 
     def notify_worker() -> None:  # no `partial`: Django names a failed hook by its `__qualname__`

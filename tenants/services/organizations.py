@@ -17,6 +17,7 @@ from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with, permissions_of
 from tenants.scoping import acting_in
 from tenants.selectors import own_membership
+from tenants.services.accounts import end_browser_sessions
 from tenants.services.delegation import require_rights_of
 from tenants.services.departures import record_departure
 from tenants.services.former_members import bar_member
@@ -110,6 +111,9 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
     )
     bar_member(membership)
     record_departure(membership)
+    if membership.is_account_unconfirmed and str(membership.user_id) != actor.principal_id:
+        # The account opens to its earlier holder again, who would see the member's sessions.
+        end_browser_sessions(user=membership.user)
     membership.delete()
     end_lapsed_grants(actor.organization)
 

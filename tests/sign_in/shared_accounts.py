@@ -7,10 +7,14 @@ from django.apps import apps
 from django.db import connection
 
 from tenants.models import Membership
+from tenants.services.accounts import make_primary
 from tests.conftest import WebClient, set_role
 from tests.sign_in.saml_provider import make_provider
-from tests.sign_in.visitor import PASSWORD
+from tests.sign_in.visitor import PASSWORD, text_of
 from tests.tenants.directory import ADA, Directory, member
+from tests.tenants.mailbox import deliver_all, link_in
+
+PRIVATE = "ada@private.example"
 
 
 @pytest.fixture
@@ -68,3 +72,31 @@ def decide(client, action, membership):
     response = client.post(f"/api/v1/members/{membership.pk}/{action}-account", "{}", content_type="application/json")
     set_role("flowplane_system")
     return response
+
+
+@pytest.fixture
+def marked(entry):
+    upgrade()
+
+
+def visit(client, path, method="get"):
+    page = getattr(client, method)(path, follow=True)
+    set_role("flowplane_system")
+    return page
+
+
+def page_of(membership):
+    return f"/accounts/company-address/{membership.pk}/"
+
+
+def ask_for_link(client, membership):
+    """Return the mail's recipient, and its link."""
+    assert "Link sent." in text_of(visit(client, page_of(membership), "post"))
+    (mail,) = [it for it in deliver_all() if "company-address" in it.body]
+    return mail.to, link_in(mail, "company-address")
+
+
+def make_private_address_primary():
+    user = member().user
+    make_primary(user=user, address=PRIVATE)
+    return Membership.objects.get(user=user)

@@ -12,52 +12,28 @@ from tests.closing.steps import unzip
 from tests.conftest import WebClient, set_role
 from tests.sign_in.hosted_providers import entra_id, hire, sign_in_at
 from tests.sign_in.shared_accounts import (
+    PRIVATE,
+    ask_for_link,
     corp,
     decide,
     directory,
     entry,
     get_members,
     list_marked,
+    make_private_address_primary,
+    marked,
+    page_of,
     sign_in_as_leaver,
-    upgrade,
+    visit,
 )
 from tests.sign_in.visitor import text_of
 from tests.tenants.device_logins import call, log_in, oauth
 from tests.tenants.directory import ADA, member
-from tests.tenants.mailbox import deliver_all, link_in
+from tests.tenants.mailbox import deliver_all
 
-__all__ = ["corp", "directory", "entry"]
+__all__ = ["corp", "directory", "entry", "marked"]
 pytestmark = pytest.mark.django_db
-PRIVATE = "ada@private.example"
 OTHER = "bob@corp.example"
-
-
-@pytest.fixture
-def marked(entry):
-    upgrade()
-
-
-def visit(client, path, method="get"):
-    page = getattr(client, method)(path, follow=True)
-    set_role("flowplane_system")
-    return page
-
-
-def page_of(membership):
-    return f"/accounts/company-address/{membership.pk}/"
-
-
-def ask_for_link(client, membership):
-    """Return the mail's recipient, and its link."""
-    assert "Link sent." in text_of(visit(client, page_of(membership), "post"))
-    (mail,) = [it for it in deliver_all() if "company-address" in it.body]
-    return mail.to, link_in(mail, "company-address")
-
-
-def make_private_address_primary():
-    user = member().user
-    make_primary(user=user, address=PRIVATE)
-    return Membership.objects.get(user=user)
 
 
 def make_owner(alice):
@@ -79,6 +55,27 @@ def test_the_link_opens_only_the_session_that_follows_it(alice, acorn, is_owner,
     assert get_members(holder, acorn).status_code == 200
     assert get_members(leaver, acorn).json()["code"] == "company_address_required"
     assert get_members(sign_in_as_leaver(), acorn).status_code == 403
+
+
+def test_a_link_proves_one_session_and_the_next_session_gets_its_own_at_once(acorn, marked):
+    first, second = sign_in_as_leaver(), sign_in_as_leaver()
+    _, link = ask_for_link(first, member())
+    visit(first, link)
+
+    assert "was used already" in text_of(visit(second, link))
+
+    assert get_members(second, acorn).status_code == 403
+    assert "was used already" not in text_of(visit(first, link))
+    visit(second, ask_for_link(second, member())[1])
+    assert get_members(second, acorn).status_code == 200
+
+
+@pytest.mark.parametrize("path", ["/members", "/accounts/sessions/"])
+def test_the_refusal_names_the_organization_in_its_header(acorn, marked, path):
+    page = visit(sign_in_as_leaver(), path)
+
+    assert "One more step" in page.text
+    assert f'id="organization-menu"><span>{acorn.name}</span>' in page.text
 
 
 @pytest.mark.parametrize("has_directory", [True, False])
@@ -159,7 +156,7 @@ def test_a_bad_link_opens_nothing(alice, acorn, monkeypatch, fault, marked):
 
     page = visit(client, link)
 
-    assert "This link has expired or is incomplete." in text_of(page)
+    assert "This link has expired, was used already, or is incomplete." in text_of(page)
     assert get_members(client, acorn).status_code == 403
 
 
@@ -236,12 +233,11 @@ def test_closing_the_account_needs_the_link(acorn, marked):
 
 def test_the_link_leads_back_to_the_export_while_the_account_is_being_closed(marked):
     first = sign_in_as_leaver()
-    _, link = ask_for_link(first, member())
-    visit(first, link)
+    visit(first, ask_for_link(first, member())[1])
     close_by_rest(first)
     second = sign_in_as_leaver()
 
-    page = visit(second, link)
+    page = visit(second, ask_for_link(second, member())[1])
 
     assert (page.status_code, "Export account" in text_of(page)) == (200, True)
     assert unzip(second.post("/accounts/export").getvalue())["account"]

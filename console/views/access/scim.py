@@ -22,9 +22,9 @@ from tenants.limits import Limits
 from tenants.paging import Page, slice_newest_first
 from tenants.roles import Role
 from tenants.services.federation import scim_tokens
-from tenants.services.federation.domains import verified_domains
 from tenants.services.federation.scim_users import users_of
 from tenants.services.federation.warnings import warn_of_tokens
+from tenants.verified_domains import verified_domains
 
 
 class ScimTokenForm(NewMemberLimitsForm):

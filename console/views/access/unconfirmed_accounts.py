@@ -1,12 +1,10 @@
-"""The owner's decision on a member's unconfirmed account, and what the account cannot do until then."""
+"""The owner's decision on a member's unconfirmed account, and the member's proof until then."""
 
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
 from uuid import UUID
 
-from allauth.account.views import EmailView
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
@@ -15,29 +13,16 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 from console.views.common import call_and_redirect, no_store, organization_page, user_page
 from tenants import selectors
 from tenants.actor import Actor
-from tenants.auth import actor_of, gate, switch_organization
-from tenants.errors import CompanyAddressRequired
+from tenants.auth import gate, switch_organization
+from tenants.recipients import choose_address
+from tenants.recovery import find_company_address
 from tenants.roles import Permission
 from tenants.services.federation.company_addresses import (
-    find_company_address,
     get_own_membership,
-    require_proven_addresses,
     send_address_link,
+    use_address_link,
 )
 from tenants.services.federation.unconfirmed_accounts import confirm_account, replace_account
-from tenants.tokens.address_links import is_address_link_valid
-
-
-class AddressesPage(EmailView):
-    """The page of an account's e-mail addresses."""
-
-    def post(self, request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponse:
-        """Keep an earlier holder from taking the organization's mails, and the link that proves an address."""
-        try:
-            require_proven_addresses(actor_of(request), "let you change the account’s addresses")
-        except CompanyAddressRequired as unmet:
-            return render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
-        return super().post(request, *args, **kwargs)
 
 
 @require_http_methods(["GET", "POST"])
@@ -47,19 +32,18 @@ def prove_address(request: HttpRequest, actor: Actor, membership_id: UUID) -> Ht
     """Mail a link to the member's company address, and let the session that opens the link into the organization."""
     member = get_own_membership(user_id=UUID(actor.principal_id), membership_id=membership_id)
     key = request.GET.get("key")
-    is_proven = key is not None and is_address_link_valid(key, member.pk)
-    if is_proven:
+    if key is not None and use_address_link(member=member, key=key):
         gate.record_proven_address(request, member)
-    if is_proven or not member.is_account_unconfirmed:
+    if gate.has_proven_address(request, member) or not member.is_account_unconfirmed:
         if member.user.closes_at:  # it opens no organization any more, so the link was for the export
             return redirect("console:account_close")
         switch_organization(request, member.organization_id)
         return redirect("console:home")
     if request.method == "POST":
         service = partial(send_address_link, member=member)
-        return call_and_redirect(request, service, "Link sent. Open it in this browser within an hour.", request.path)
+        return call_and_redirect(request, service, "Link sent. Open it within an hour.", request.path)
     if key is not None:
-        messages.error(request, "This link has expired or is incomplete. Send a new one.")
+        messages.error(request, "This link has expired, was used already, or is incomplete. Send a new one.")
     return render(request, "account/company_address.html", {"member": member, "address": find_company_address(member)})
 
 
@@ -68,7 +52,8 @@ def prove_address(request: HttpRequest, actor: Actor, membership_id: UUID) -> Ht
 def review(request: HttpRequest, actor: Actor, membership_id: UUID) -> HttpResponse:
     """Show what is known of the account, and what each decision does."""
     actor.for_revoking().require(Permission.SIGN_IN_WRITE)
-    return render(request, "console/unconfirmed_account.html", {"member": selectors.member(actor, membership_id)})
+    member = selectors.member(actor, membership_id)
+    return render(request, "console/unconfirmed_account.html", {"member": member, "address": choose_address(member)})
 
 
 @require_POST

@@ -21,7 +21,6 @@ from tenants.errors import DEBT_REASON, OrganizationSuspended
 from tenants.models import Membership, Organization, User
 from tenants.roles import Permission, Role
 from tenants.services.downloads import stream_while_permitted
-from tenants.services.federation.company_addresses import require_proven_addresses
 
 SubjectKind: TypeAlias = Literal["organization", "account"]
 
@@ -40,8 +39,6 @@ def close(*, actor: Actor, kind: SubjectKind, typed_name: str = "", is_dry_run: 
     """Open the undo window, and return what follows from it. A dry run needs no name, and changes nothing."""
     run = ActionRun(_authorize(actor, kind), "", is_dry_run, previews_clusters=False)
     subject = _lock(actor, kind)
-    if isinstance(subject, User):
-        _require_rightful_holder(actor)
     if not is_dry_run and typed_name.strip() != subject.name:
         raise InvalidRequest(f"This does not match. Type “{subject.name}” to close the {kind}.", field="typed_name")
     if isinstance(subject, User):
@@ -73,8 +70,6 @@ def export(*, actor: Actor, kind: SubjectKind) -> Iterator[bytes]:
     """Record an export, and return its ZIP file. Rows are read while that is consumed. Raises `NotPermitted`."""
     actor = _authorize(actor, kind)
     subject = get_subject(actor, kind)
-    if isinstance(subject, User):
-        _require_rightful_holder(actor)
     audit.record(actor, action="account.exported" if kind == "account" else "organization.exported", target=subject)
     return stream_while_permitted(actor=actor, parts=stream_export(subject), authorize=partial(_authorize, kind=kind))
 
@@ -86,11 +81,6 @@ def _authorize(actor: Actor, kind: SubjectKind) -> Actor:
     owner = actor.for_revoking()
     owner.require(Permission.ORGANIZATION_CLOSE)
     return owner
-
-
-def _require_rightful_holder(actor: Actor) -> None:
-    """An export has the member's audit events, and a closure ends their access, so an earlier holder gets neither."""
-    require_proven_addresses(actor, "let you export or close the account")
 
 
 def _lock(actor: Actor, kind: SubjectKind) -> Organization | User:

@@ -35,7 +35,7 @@ def queue_due_mails(now: datetime) -> None:
     members = Membership.objects.filter(organization__in=subjects, role__in=(Role.OWNER, Role.ADMIN))
     for member in members.filter(user__is_active=True).select_related("user"):
         subject = subjects[member.organization_id]
-        tenancy.queue_mail(kind=MailKind.MAINTENANCE, address=member.user.email, user=member.user, subject_id=subject)
+        tenancy.queue_member_mail(kind=MailKind.MAINTENANCE, member=member, subject_id=subject)
 
 
 def register_topic() -> None:

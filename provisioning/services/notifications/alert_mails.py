@@ -81,9 +81,9 @@ def queue_due_mails() -> int:
     """Queue a mail for each of those, and return their number. Safe to run concurrently."""
     due = list(skip_locked(query_due().select_related("cluster", "membership__user"))[:MAIL_BATCH])
     for row in due:
-        attention, user = row.cluster.attention, row.membership.user
+        attention = row.cluster.attention
         AlertSubscription.objects.filter(pk=row.pk).update(mailed_attention=attention, mailed_at=Now())
-        tenancy.queue_mail(kind=_kind_of(attention), address=user.email, user=user, subject_id=str(row.pk))
+        tenancy.queue_member_mail(kind=_kind_of(attention), member=row.membership, subject_id=str(row.pk))
     return len(due)
 
 

@@ -41,7 +41,7 @@ def record_obstacle(row: Cluster, resource: Resource, obstacle: Obstacle | None)
 def _queue(kind: MailKind, row: Cluster, subject_id: str) -> None:
     members = Membership.objects.filter(organization=row.organization_id, role__in=_READERS, user__is_active=True)
     for member in members.select_related("user"):
-        tenancy.queue_mail(kind=kind, address=member.user.email, user=member.user, subject_id=subject_id)
+        tenancy.queue_member_mail(kind=kind, member=member, subject_id=subject_id)
 
 
 def register_topics() -> None:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from random import SystemRandom
+
 from django.db import transaction
 from django.db.models import F, QuerySet
 
 from provisioning.models import Announcement
-from provisioning.selectors.service_notices import describe_notices, query_recipients
+from provisioning.selectors.service_notices import describe_notices, query_readers
 from tenants import mail
 from tenants.models import MailKind, OutgoingMail
 from tenants.periodic import skip_locked
+from tenants.recipients import pair_with_addresses
 from tenants.services.mails import queue_bulk_mail
 
 
@@ -21,10 +24,12 @@ def queue_due_mails() -> None:
         # Dropping the replaced mails one by one would delay the new ones.
         unsent = OutgoingMail.objects.filter(kind=MailKind.SERVICE_NOTICE, due_at__isnull=False)
         unsent.filter(subject_id__startswith=str(row.pk)).update(due_at=None)
+        recipients = list({(member.user_id, address) for member, address in pair_with_addresses(query_readers(row))})
         # In random order, or the same people would be last in each mailing.
+        SystemRandom().shuffle(recipients)
         queue_bulk_mail(
             OutgoingMail(kind=MailKind.SERVICE_NOTICE, user_id=key, address=address, subject_id=subject_id)
-            for key, address in query_recipients(row).order_by("?").values_list("pk", "email")
+            for key, address in recipients
         )
         Announcement.objects.filter(pk=row.pk).update(queued_mailing=row.mailings)
 

@@ -603,15 +603,18 @@ def _announce(
 ) -> None:
     changes = {name: (None, value) for name, value in {"name": row.name, **details}.items()}
     event = audit.record(actor, action=action.audit_action, target=row, changes=changes)
-    for user in [row] if isinstance(row, User) else _list_managers(organization_id, row):
-        tenancy.queue_mail(kind=MailKind.OPERATOR_ACTION, address=user.email, user=user, subject_id=str(event.pk))
+    if isinstance(row, User):
+        tenancy.queue_mail(kind=MailKind.OPERATOR_ACTION, address=row.email, user=row, subject_id=str(event.pk))
+        return
+    for member in _list_managers(organization_id, row):
+        tenancy.queue_member_mail(kind=MailKind.OPERATOR_ACTION, member=member, subject_id=str(event.pk))
 
 
-def _list_managers(organization_id: UUID | None, target: object) -> list[User]:
+def _list_managers(organization_id: UUID | None, target: object) -> list[Membership]:
     """Return the owner and the admins who can see the target."""
     members = Membership.objects.filter(organization__in=[organization_id], role__in=(Role.OWNER, Role.ADMIN))
     return [
-        member.user
+        member
         for member in members.filter(user__is_active=True).select_related("user")
         if not isinstance(target, Cluster | Credential) or is_within(member.effective_limits, target.audience_id)
     ]

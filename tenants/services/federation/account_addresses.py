@@ -13,9 +13,9 @@ from tenants.recovery import confirmed_addresses
 from tenants.scoping import acting_as, acting_in
 from tenants.services import accounts
 from tenants.services.address_reuse import find_stand_in
-from tenants.services.federation.domains import domain_of
 from tenants.services.former_addresses import record_arrival, record_loss, record_recovery
 from tenants.services.lost_addresses import allow_resets, block_resets
+from tenants.verified_domains import domain_of
 
 
 @transaction.atomic

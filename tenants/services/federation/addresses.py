@@ -27,7 +27,6 @@ from tenants.services.address_reuse import (
     record_release,
     take_address,
 )
-from tenants.services.federation.domains import domain_of, verified_domains
 from tenants.services.former_addresses import (
     addresses_of,
     former_addresses,
@@ -36,6 +35,7 @@ from tenants.services.former_addresses import (
     record_recovery,
 )
 from tenants.services.mails import queue_mail
+from tenants.verified_domains import domain_of, verified_domains
 
 
 def is_rename_pending(member: Membership) -> bool:

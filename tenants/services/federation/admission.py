@@ -27,7 +27,6 @@ from tenants.services.address_reuse import (
 )
 from tenants.services.federation import links
 from tenants.services.federation.addresses import follow_rename, is_rename_pending
-from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.identity_providers import find_provider
 from tenants.services.federation.links import Identity
 from tenants.services.former_addresses import addresses_of, record_arrival
@@ -40,6 +39,7 @@ from tenants.services.limits import starting_limits
 from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import lock_organization
+from tenants.verified_domains import is_verified_address
 
 ActorFor = Callable[[User], Actor]
 

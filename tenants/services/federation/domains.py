@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from uuid import UUID
 
-import idna
 from django.db import transaction
 
 from common import pools
@@ -20,33 +19,12 @@ from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 from tenants.services.former_members import end_provider_sessions
 from tenants.services.organizations import lock_organization
+from tenants.verified_domains import domain_of, verified_domains
 
 MAX_DOMAINS = 50
 # Leaves room for the record's own label.
 MAX_DOMAIN_LENGTH = 240
 DNS_SECONDS = 5
-
-
-def verified_domains(organization_id: UUID) -> list[str]:
-    """Return the names of the organization's verified domains. One query, in its scope."""
-    rows = Domain.objects.for_organization(organization_id).exclude(verified_at=None)
-    return list(rows.order_by("name").values_list("name", flat=True))
-
-
-def is_verified_address(organization_id: UUID, address: str) -> bool:
-    """Return whether the address is at exactly one of the `verified_domains`."""
-    return domain_of(address) in verified_domains(organization_id)
-
-
-def domain_of(address: str) -> str:
-    """Return the address's domain in lower-case ASCII, or ""."""
-    name = address.rpartition("@")[2]
-    try:
-        encoded = idna.encode(name, uts46=True)
-        # Mail is sent by the older rules, under which a name with "ß" is somebody else's domain.
-        return encoded.decode() if encoded == name.encode("idna").lower() else ""
-    except UnicodeError:
-        return ""
 
 
 def domains_of(actor: Actor, page: Page) -> Slice[Domain]:

@@ -10,8 +10,8 @@ from django.db.models.functions import Now
 
 from tenants.federation.identifiers import is_name
 from tenants.models import AuditEvent, ScimUser, User
-from tenants.services.federation.domains import is_verified_address
 from tenants.services.former_addresses import former_addresses
+from tenants.verified_domains import is_verified_address
 
 # A directory may reactivate a user with one request, and send the user's attributes with the next.
 REACTIVATION_SPAN = timedelta(hours=1)

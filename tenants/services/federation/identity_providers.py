@@ -20,11 +20,11 @@ from tenants.models import Domain, IdentityProvider, MemberGroup, Membership
 from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.scoping import acting_in, scope
-from tenants.services.federation.domains import domain_of, verified_domains
 from tenants.services.former_addresses import former_addresses
 from tenants.services.former_members import end_provider_sessions
 from tenants.services.limits import validate_limits
 from tenants.services.organizations import grantable_role, lock_organization
+from tenants.verified_domains import domain_of, verified_domains
 
 MAX_TEXT_LENGTH = 1024
 MAX_ITEMS = {"scopes": 20, "required_claims": 20, "group_mappings": 1000}

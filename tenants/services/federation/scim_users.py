@@ -30,7 +30,6 @@ from tenants.services.address_reuse import (
     free_address,
 )
 from tenants.services.federation.addresses import follow_rename, is_rename_pending
-from tenants.services.federation.domains import domain_of, is_verified_address, verified_domains
 from tenants.services.federation.external_ids import (
     find_earlier_account,
     has_left_with_account,
@@ -54,6 +53,7 @@ from tenants.services.invitations import (
 from tenants.services.limits import starting_limits
 from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.organizations import remove_member
+from tenants.verified_domains import domain_of, is_verified_address, verified_domains
 
 MAX_USERS = 10_000
 _HOW_TO_SWAP = "If two users swap theirs, give one of them a third one in between."

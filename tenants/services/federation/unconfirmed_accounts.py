@@ -15,18 +15,17 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, MailKind, Membership, ScimUser, User
-from tenants.recovery import LEAVING, confirmed_addresses
+from tenants.recovery import LEAVING, choose_company_address, confirmed_addresses
 from tenants.roles import Permission
 from tenants.services.address_reuse import create_stand_in, free_address
 from tenants.services.federation.addresses import claim_account
-from tenants.services.federation.company_addresses import find_company_address
-from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.links import copy_link
 from tenants.services.former_addresses import former_addresses, record_arrival
 from tenants.services.groups import add_to_group
 from tenants.services.lost_addresses import block_resets
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import lock_member, lock_organization, remove_member
+from tenants.verified_domains import is_verified_address
 
 
 @transaction.atomic
@@ -62,7 +61,7 @@ def replace_account(*, actor: Actor, membership_id: UUID) -> Membership:
         raise Conflict("An operator has deactivated this account, so nobody can sign in to it. Ask an operator.")
     entries = ScimUser.objects.for_organization(actor.organization)
     entry = entries.filter(user=former.user_id).first()
-    address = _find_verified_address(former)
+    address = _require_verified(actor.organization, choose_company_address(former, entry))
     group_ids = list(former.places.values_list("group", flat=True))
     new_id = uuid4()
     _move_settings(former, new_id)
@@ -115,14 +114,13 @@ def _lock_unconfirmed(actor: Actor, membership_id: UUID) -> Membership:
     return member
 
 
-def _find_verified_address(member: Membership) -> str:
-    address = find_company_address(member)
+def _require_verified(organization_id: UUID, address: str) -> str:
     if not address:
         raise Conflict(
             "This account has no address in your verified domains, or several, so Flowplane cannot tell which is the "
             "member’s. Remove the member, and invite them again as a new person."
         )
-    if not is_verified_address(member.organization_id, address):
+    if not is_verified_address(organization_id, address):
         raise Conflict(
             f"{address} is not in a domain that you have verified. Verify that domain, or remove the member."
         )

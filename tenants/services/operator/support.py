@@ -12,7 +12,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, FormerAddress, MailKind, Membership, User
-from tenants.recovery import IS_LOST, LEAVING, mailbox_of, may_recover
+from tenants.recovery import IS_LOST, LEAVING, is_still_held, mailbox_of
 from tenants.services.accounts import end_all_sessions, remove_identities
 from tenants.services.lost_addresses import allow_resets
 from tenants.services.mails import queue_mail
@@ -62,7 +62,7 @@ def unblock_address(*, actor: Actor, user: User) -> None:
         Conflict: it is not blocked.
     """
     address = mailbox_of(user.email, user.pk)
-    if may_recover(user, user.email):
+    if is_still_held(user, user.email):
         raise Conflict("This account’s address is not blocked.")
     allow_resets(account_id=user.pk, address=address)
     rows = FormerAddress.objects.filter(account_id=user.pk, address=address)

@@ -23,6 +23,7 @@ from tenants import mail
 from tenants.db_time import database_now
 from tenants.models import MailKind, Membership, Organization, OutgoingMail
 from tenants.models.organizations import IS_UNLIMITED
+from tenants.recipients import list_addresses
 from tenants.roles import Role
 from tenants.services.mails import queue_mail
 
@@ -120,7 +121,7 @@ def _list_recipients(case: SanctionCase) -> list[str]:
         IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
     )
     payers = [] if case.cluster_id else list_warned(case.organization_id)
-    addresses = [*payers, *managers.values_list("user__email", flat=True)]
+    addresses = [*payers, *list_addresses(managers)]
     return sorted({address.lower(): address for address in addresses}.values())
 
 
