@@ -26,7 +26,7 @@ from tests.sign_in.shared_accounts import (
     sign_in_as_leaver,
     visit,
 )
-from tests.sign_in.visitor import text_of
+from tests.sign_in.visitor import PASSWORD, text_of
 from tests.tenants.device_logins import call, log_in, oauth
 from tests.tenants.directory import ADA, member
 from tests.tenants.mailbox import deliver_all
@@ -215,6 +215,20 @@ def test_the_export_with_the_members_audit_events_needs_the_link(method, path, m
     assert page_of(member()) in refusal.text
     export = unzip(getattr(holder, method)(path).getvalue())
     assert [row["user__email"] for row in export["memberships"]] == [ADA]
+
+
+def test_the_export_of_a_replaced_account_does_not_tell_where_the_member_has_signed_in(alice, api, marked):
+    WebClient().post("/accounts/login/", {"login": ADA, "password": PASSWORD}, REMOTE_ADDR="198.51.100.77")
+    set_role("flowplane_system")
+    account = make_private_address_primary().user
+    assert decide(api(alice), "replace", Membership.objects.get(user=account)).status_code == 200
+    leaver = WebClient()
+    leaver.force_login(account)
+
+    export = unzip(visit(leaver, "/api/v1/me/export").getvalue())
+
+    assert export["audit-events"]
+    assert "198.51.100.77" not in str(export)
 
 
 def test_closing_the_account_needs_the_link(acorn, marked):

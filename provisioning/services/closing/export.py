@@ -6,6 +6,7 @@ The request's transaction has ended by then. Each page has its own, so that a sl
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -33,9 +34,16 @@ def stream_export(subject: Organization | User) -> Iterator[bytes]:
         files = [(it.file, _read(it, it.rows_of(subject.pk), subject.pk, None)) for it in ORGANIZATION_TABLES]
     else:
         joined = list(subject.memberships.values_list("organization", flat=True))
-        files = [(it.file, _read_account(it, subject.pk, joined)) for it in ACCOUNT_TABLES]
+        files = [(it.file, _read_account(it, subject.pk, joined)) for it in _list_account_tables(subject)]
     tables = ((name.replace(" ", "-"), records) for name, records in files if name)
     return stream_zip(chain(tables, _write_invoices(subject.pk) if isinstance(subject, Organization) else ()))
+
+
+def _list_account_tables(user: User) -> Iterable[OwnedTable]:
+    """An unconfirmed account keeps its mark after a removal, and its earlier holder can then export it."""
+    if not user.unconfirmed_organization_ids:
+        return ACCOUNT_TABLES
+    return [replace(table, hidden=(*table.hidden, "source_address")) for table in ACCOUNT_TABLES]
 
 
 def _write_invoices(organization_id: UUID) -> Iterator[tuple[str, Iterable[Any]]]:
