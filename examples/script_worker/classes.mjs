@@ -1,86 +1,70 @@
-// Follows the Java classes that JSON does not tell, such as Long. An expression tells a Long from an Integer, so a
-// collection either keeps the classes of its items, or its script fails.
-import { Unsupported } from "./unsupported.mjs";
-
-const NOT_IN_JSON = /java\.lang\.(Short|Long|Float|Double)|java\.util\.(Date|UUID)|java\.(math|time)\.|Map<java\.lang\.Integer|\[[SJFD]/;
+// The names of Java's classes, as in `java.util.ArrayList<java.lang.Long>`. Items of several classes follow in braces,
+// by their keys or positions: `java.util.HashMap<java.lang.String,java.lang.Object>{"id":java.lang.Long}`.
 const PRIMITIVES = { Z: "Boolean", S: "Short", I: "Integer", J: "Long", F: "Float", D: "Double" };
+const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
 
-// The Java class of each collection that a variable or a constructor has given.
-export const classNames = new WeakMap();
-// The collections that have got the class of their items from another.
-const copies = new WeakSet();
-
-export function needsClass(className) {
-  return NOT_IN_JSON.test(className ?? "");
-}
-
-// Returns the class of a collection's items, after that of its keys if it is a map.
-export function listArguments(className = "") {
-  if (className.startsWith("[")) {
-    const item = className.slice(1);
-    return [item in PRIMITIVES ? `java.lang.${PRIMITIVES[item]}` : item.replace(/^L(.*);$/, "$1")];
+export class JavaClass {
+  constructor(name, parameters = [], members = new Map()) {
+    this.name = name;
+    this.parameters = parameters;
+    this.members = members;
   }
-  const found = [""];
-  let depth = 0;
-  for (const character of className.match(/<(.*)>/)?.[1] ?? "") {
-    depth += { "<": 1, ">": -1 }[character] ?? 0;
-    if (character === "," && depth === 0) found.push("");
-    else found[found.length - 1] += character;
+
+  get isArray() { return this.name.startsWith("["); }
+  get isSet() { return /^java\.util\.[\w.$]*Set$/.test(this.name); }
+  get isOfJavaUtil() { return this.name.startsWith("java.util."); }
+
+  // The class of a map's keys. JSON has each as a text.
+  get keyName() {
+    const name = this.isOfJavaUtil && this.parameters.length === 2 ? this.parameters[0].name : "";
+    return /^java\.lang\.(Short|Integer|Long)$/.test(name) ? name : STRING;
   }
-  return found.filter(Boolean);
-}
 
-export function recordClasses(collection, className) {
-  classNames.set(collection, className);
-  const itemClass = listArguments(className).at(-1);
-  if (!needsClass(itemClass)) return;
-  for (const item of Object.values(collection)) {
-    if (item !== null && typeof item === "object") recordClasses(item, itemClass);
-  }
-}
-
-// Call this before a collection gets the items of another.
-export function inheritClasses(target, source) {
-  const sourceClass = classNames.get(source);
-  const targetClass = classNames.get(target);
-  const wanted = listArguments(sourceClass).join();
-  if (!wanted || listArguments(targetClass).join() === wanted) return;
-  if (!needsClass(sourceClass) && !needsClass(targetClass)) return;
-  if (!targetClass?.startsWith("java.util.") || Object.keys(target).length) {
-    throw new Unsupported(`The items of a ${sourceClass} would lose their class among other items.`);
-  }
-  classNames.set(target, `${targetClass.replace(/<.*/, "")}<${wanted}>`);
-  copies.add(target);
-}
-
-function fitsClass(item, className) {
-  if (/Short|Long|BigInteger/.test(className)) return Number.isInteger(item);
-  return typeof item === (/Float|Double|BigDecimal/.test(className) ? "number" : "string");
-}
-
-// Returns the class of the single values in a collection if an item that leaves it would lose that class, or "".
-export function findFragileClass(className) {
-  const itemClass = listArguments(className).at(-1);
-  if (itemClass) return findFragileClass(itemClass);
-  // A Double with a fraction stays one.
-  return needsClass(className) && className !== "java.lang.Double" ? className : "";
-}
-
-// Call this before a collection is stored with this class. `fragileClasses` are those of the collections that were read.
-export function checkClasses(collection, className, fragileClasses) {
-  const itemClass = listArguments(className).at(-1);
-  for (const item of Object.values(collection).filter((each) => each !== null)) {
-    if (typeof item === "object") {
-      const ownClass = classNames.get(item);
-      if (needsClass(ownClass) && listArguments(ownClass).join() !== listArguments(itemClass).join()) {
-        throw new Unsupported(`A ${ownClass} would lose its class in another collection. Give it a variable of its own.`);
-      }
-      checkClasses(item, itemClass, fragileClasses);
-    } else if (copies.has(collection) && needsClass(itemClass) && !fitsClass(item, itemClass)) {
-      throw new Unsupported(`A copy of a collection of ${itemClass} cannot hold other values.`);
-    } else if (!itemClass) {
-      const lost = fragileClasses.find((each) => fitsClass(item, each));
-      if (lost) throw new Unsupported(`A new collection may have lost the class ${lost}. Copy the whole one, and change that.`);
+  // The key of a list's item is a number, and that of a map's is a text.
+  findItem(key) {
+    if (this.members.has(String(key))) return this.members.get(String(key));
+    if (this.isArray) {
+      const item = this.name.slice(1);
+      return new JavaClass(Object.hasOwn(PRIMITIVES, item) ? `java.lang.${PRIMITIVES[item]}` : item.replace(/^L(.*);$/, "$1"));
     }
+    // The parameters of an application's generic class say nothing about its properties.
+    const isCollection = this.isOfJavaUtil || (this.parameters.length === 1 && typeof key === "number");
+    return (isCollection && this.parameters.at(-1)) || ANY;
+  }
+
+  toString() {
+    const members = [...this.members].map(([key, type]) => `${JSON.stringify(key)}:${type}`);
+    return this.name + (this.parameters.length ? `<${this.parameters}>` : "") + (members.length ? `{${members}}` : "");
+  }
+}
+
+export const STRING = "java.lang.String";
+export const DATE = "java.util.Date";
+export const ANY = new JavaClass("java.lang.Object");
+
+// A client may have sent any name. As for an expression, one that cannot be read says nothing about the items.
+export function readClass(text) {
+  const tokens = text.match(TOKEN) ?? [];
+  function readList(start, end, readPart) {
+    const parts = [];
+    while (tokens[0] === (parts.length ? "," : start)) {
+      tokens.shift();
+      parts.push(readPart());
+    }
+    if (parts.length && tokens.shift() !== end) throw new SyntaxError(`The name lacks ${end}.`);
+    return parts;
+  }
+  function readMember() {
+    const [key] = tokens.splice(0, 2);
+    return [JSON.parse(key), readOne()];
+  }
+  function readOne() {
+    return new JavaClass(tokens.shift() ?? "", readList("<", ">", readOne), new Map(readList("{", "}", readMember)));
+  }
+  try {
+    const found = readOne();
+    return tokens.length ? new JavaClass(text) : found;
+  } catch {
+    return new JavaClass(text);
   }
 }

@@ -1,63 +1,91 @@
 // The common methods of Java's lists, sets and maps, as which Camunda 7 gives collections to a script.
 // Each is still an array or an object, so `list[0]` and `map.key` work, and so does JSON.stringify.
-import { types } from "node:util";
-import { classNames, inheritClasses, listArguments, recordClasses } from "./classes.mjs";
+import { inspect } from "node:util";
+import { JavaClass, STRING } from "./classes.mjs";
+import { INTEGER, LONG, makeNumber, nameNumberClass, toJava, toPlain } from "./numbers.mjs";
+import { adaptArrays } from "./operators.mjs";
 import { Unsupported } from "./unsupported.mjs";
+import { nameSingleClass, opaqueValues } from "./values.mjs";
+
+// The Java class of each collection that a variable or a constructor has given.
+export const declaredClasses = new WeakMap();
+// The entries of each map by the texts of their keys, and the class of those keys.
+const contents = new WeakMap();
 
 function isObject(value) {
   return value !== null && typeof value === "object";
 }
 
+// Returns the items of any collection with their positions, or with the texts of their keys.
+export function listEntries(collection) {
+  if (Array.isArray(collection)) return Array.from(collection, (item, index) => [index, item]);
+  return contents.has(collection) ? [...contents.get(collection).entries] : Object.entries(collection);
+}
+
+export function readKeyClass(map) {
+  return contents.get(map)?.keyClass ?? STRING;
+}
+
+// As in Java, the Long 7 does not equal the Integer 7.
 function areEqual(one, other) {
+  if (nameSingleClass(one) !== nameSingleClass(other)) return false;
+  if (opaqueValues.has(one)) return opaqueValues.get(one).json === opaqueValues.get(other).json;
   if (!isObject(one) || !isObject(other)) return (one ?? null) === (other ?? null);
-  if (types.isDate(one) || types.isDate(other)) return Number(one) === Number(other);
+  if (nameSingleClass(one)) return Number(one) === Number(other);
   if (one instanceof JavaSet || other instanceof JavaSet) {
     return one instanceof JavaSet && other instanceof JavaSet && one.length === other.length && one.containsAll(other);
   }
   // A Spin node or an entry has no properties to compare.
-  if (one.toJSON instanceof Function || other.toJSON instanceof Function) return JSON.stringify(one) === JSON.stringify(other);
-  const keys = Object.keys(one);
-  if (Array.isArray(one) !== Array.isArray(other) || keys.length !== Object.keys(other).length) return false;
-  return keys.every((key) => Object.hasOwn(other, key) && areEqual(one[key], other[key]));
+  if ([one, other].some((each) => !contents.has(each) && each.toJSON instanceof Function)) {
+    return JSON.stringify(one) === JSON.stringify(other);
+  }
+  const entries = listEntries(one);
+  const others = new Map(listEntries(other));
+  if (Array.isArray(one) !== Array.isArray(other) || entries.length !== others.size) return false;
+  if (entries.length && readKeyClass(one) !== readKeyClass(other)) return false;
+  return entries.every(([key, item]) => others.has(key) && areEqual(item, others.get(key)));
 }
 
-function checkIndex(index, limit) {
+function findItem(items, wanted) {
+  return items.findIndex((each) => areEqual(each, wanted));
+}
+
+function checkIndex(given, limit) {
+  const index = toPlain(given);
   if (!Number.isInteger(index) || index < 0 || index >= limit) throw new RangeError(`The list has no index ${index}.`);
   return index;
 }
 
-// A key such as `size` hides the method of its map, and `__proto__` must be a key like any other.
-function writeEntry(map, key, value) {
-  Object.defineProperty(map, key, { value: value ?? null, writable: true, enumerable: true, configurable: true });
+function append(collection, item) {
+  return !(collection instanceof JavaSet && findItem(collection, item) >= 0) && collection.push(item) > 0;
 }
 
-function readEntry(map, key) {
-  return Object.hasOwn(map, key) ? map[key] : null;
-}
+class PlainArray extends Array {}
+adaptArrays(PlainArray.prototype);
 
-class JavaCollection extends Array {
+class JavaCollection extends PlainArray {
   // JavaScript's own methods, such as `filter`, give plain arrays.
-  static get [Symbol.species]() { return Array; }
+  static get [Symbol.species]() { return PlainArray; }
 
   size() { return this.length; }
   isEmpty() { return this.length === 0; }
-  contains(item) { return this.some((each) => areEqual(each, item)); }
-  containsAll(items) { return items.every((item) => this.contains(item)); }
+  contains(item) { return findItem(this, toJava(item)) >= 0; }
+  containsAll(items) { return items.every((item) => findItem(this, item) >= 0); }
   equals(other) { return areEqual(this, other); }
-  toArray() { return [...this]; }
+  toArray() { return PlainArray.from(this); }
   toString() { return `[${this.map(String).join(", ")}]`; }
   clear() { this.length = 0; }
   removeAll(items) { return this.removeIf((item) => items.some((each) => areEqual(each, item))); }
   retainAll(items) { return this.removeIf((item) => !items.some((each) => areEqual(each, item))); }
 
   remove(item) {
-    const index = this.findIndex((each) => areEqual(each, item));
+    const index = findItem(this, toJava(item));
     if (index >= 0) this.splice(index, 1);
     return index >= 0;
   }
 
   removeIf(test) {
-    const kept = this.filter((item) => !test(item));
+    const kept = this.filter((item) => !toPlain(test(item)));
     const isChanged = kept.length < this.length;
     this.length = kept.length;
     Object.assign(this, kept);
@@ -66,10 +94,9 @@ class JavaCollection extends Array {
 
   addAll(...values) {
     const formerLength = this.length;
-    inheritClasses(this, values.at(-1));
     const items = [...values.pop()];
     if (values.length) this.splice(checkIndex(values[0], this.length + 1), 0, ...items);
-    else for (const item of items) this.add(item);
+    else for (const item of items) append(this, item ?? null);
     return this.length > formerLength;
   }
 
@@ -85,54 +112,92 @@ class JavaCollection extends Array {
 
 export class JavaList extends JavaCollection {
   get(index) { return this[checkIndex(index, this.length)]; }
-  indexOf(item) { return this.findIndex((each) => areEqual(each, item)); }
-  lastIndexOf(item) { return this.findLastIndex((each) => areEqual(each, item)); }
+  indexOf(item) { return findItem(this, toJava(item)); }
+  lastIndexOf(item) { return this.findLastIndex((each) => areEqual(each, toJava(item))); }
 
   add(...values) {
-    if (values.length === 1) return this.push(values[0] ?? null) > 0;
-    this.splice(checkIndex(values[0], this.length + 1), 0, values[1] ?? null);
+    if (values.length === 1) return append(this, toJava(values[0]));
+    this.splice(checkIndex(values[0], this.length + 1), 0, toJava(values[1]));
     return null;
   }
 
   set(index, item) {
     const former = this.get(index);
-    this[index] = item ?? null;
+    this[index] = toJava(item);
     return former;
   }
 
-  // As in Java, a whole number is an index.
+  // As in Camunda 7, a whole number of any class is an index.
   remove(item) {
-    return Number.isInteger(item) ? this.splice(checkIndex(item, this.length), 1)[0] : super.remove(item);
+    return Number.isInteger(toPlain(item)) ? this.splice(checkIndex(item, this.length), 1)[0] : super.remove(item);
   }
 
   subList(start, end) {
     checkIndex(start, checkIndex(end, this.length + 1) + 1);
-    return copyView(JavaList, this.slice(start, end), readArguments(this).at(-1));
+    return copyView(JavaList, this.slice(start, end));
   }
 }
 
 export class JavaSet extends JavaCollection {
-  add(item) { return !this.contains(item) && this.push(item ?? null) > 0; }
+  add(item) { return append(this, toJava(item)); }
 }
 
 // In Java, a change of such a view changes its collection. A copy must refuse what it would lose.
-function copyView(type, items, itemClass) {
-  const view = Object.freeze(type.from(items));
-  if (itemClass) classNames.set(view, `java.util.${type === JavaSet ? "LinkedHashSet" : "ArrayList"}<${itemClass}>`);
-  return view;
+function copyView(type, items) {
+  return Object.freeze(type.from(items));
 }
 
-function readArguments(collection) {
-  return listArguments(classNames.get(collection));
-}
-
-// JSON has each key as a text.
 function listKeys(map) {
-  const keys = Object.keys(map);
-  if (!/^java\.lang\.(Short|Integer|Long)$/.test(readArguments(map).at(0))) return keys;
-  const inexact = keys.find((key) => !Number.isSafeInteger(Number(key)));
-  if (inexact) throw new Unsupported(`The key ${inexact} is not exact in JavaScript.`);
-  return keys.map(Number);
+  const { entries, keyClass } = contents.get(map);
+  return [...entries.keys()].map((key) => {
+    if (keyClass === STRING) return key;
+    if (!Number.isSafeInteger(Number(key))) throw new Unsupported(`The key ${key} is not exact in JavaScript.`);
+    return makeNumber(Number(key), keyClass);
+  });
+}
+
+function hasKey(map, key) {
+  return nameSingleClass(toJava(key)) === readKeyClass(map) && contents.get(map).entries.has(String(key));
+}
+
+function readEntry(map, key) {
+  return hasKey(map, key) ? contents.get(map).entries.get(String(key)) : null;
+}
+
+function writeEntry(map, key, value, keyClass = nameSingleClass(toJava(key))) {
+  const content = contents.get(map);
+  if (keyClass !== content.keyClass && (content.entries.size || ![STRING, INTEGER, LONG].includes(keyClass))) {
+    throw new Unsupported(`The keys of a map must be all Strings, all Integers or all Longs, and ${key} does not fit.`);
+  }
+  content.keyClass = keyClass;
+  content.entries.set(String(key), value);
+}
+
+// Returns a map whose entries are also its properties. A key such as `size` hides the method of that name.
+export function makeMap(given = [], keyClass = STRING) {
+  const entries = new Map(given);
+  function checkKey(name) {
+    if (typeof name === "string" && readKeyClass(map) !== STRING && /^-?\d+$/.test(name)) {
+      throw new Unsupported(`Brackets lose the class of the key ${name}. Use the methods get and put of its map.`);
+    }
+    return name;
+  }
+  const isEntry = (name) => entries.has(checkKey(name));
+  const map = new Proxy(new JavaMap(), {
+    get: (methods, name) => (isEntry(name) ? entries.get(name) : methods[name]),
+    has: (methods, name) => isEntry(name) || name in methods,
+    ownKeys: () => [...entries.keys()],
+    getOwnPropertyDescriptor(_, name) {
+      return entries.has(name) ? { value: entries.get(name), writable: true, enumerable: true, configurable: true } : undefined;
+    },
+    set(_, name, value) {
+      writeEntry(map, checkKey(name), toJava(value));
+      return true;
+    },
+    deleteProperty: (_, name) => !isEntry(name) || entries.delete(name),
+  });
+  contents.set(map, { entries, keyClass });
+  return map;
 }
 
 export class MapEntry {
@@ -145,7 +210,7 @@ export class MapEntry {
   }
 
   get key() { return this.#key; }
-  get value() { return this.#map[this.#key]; }
+  get value() { return contents.get(this.#map).entries.get(String(this.#key)); }
   getKey() { return this.key; }
   getValue() { return this.value; }
   setValue(value) { return JavaMap.prototype.put.call(this.#map, this.#key, value); }
@@ -153,63 +218,63 @@ export class MapEntry {
   toString() { return `${this.key}=${this.value}`; }
 }
 
+function listValues(map) {
+  return [...contents.get(map).entries.values()];
+}
+
+function listMapEntries(map) {
+  return listKeys(map).map((key) => new MapEntry(map, key));
+}
+
+// The methods of what `makeMap` returns.
 export class JavaMap {
   get(key) { return readEntry(this, key); }
-  getOrDefault(key, fallback) { return Object.hasOwn(this, key) ? this[key] : fallback; }
-  containsKey(key) { return Object.hasOwn(this, key); }
-  containsValue(value) { return Object.values(this).some((each) => areEqual(each, value)); }
-  size() { return Object.keys(this).length; }
-  isEmpty() { return Object.keys(this).length === 0; }
+  getOrDefault(key, fallback) { return hasKey(this, key) ? readEntry(this, key) : fallback; }
+  containsKey(key) { return hasKey(this, key); }
+  containsValue(value) { return findItem(listValues(this), toJava(value)) >= 0; }
+  size() { return contents.get(this).entries.size; }
+  isEmpty() { return contents.get(this).entries.size === 0; }
   equals(other) { return areEqual(this, other); }
-  keySet() { return copyView(JavaSet, listKeys(this), readArguments(this).at(0)); }
-  values() { return copyView(JavaList, Object.values(this), readArguments(this).at(-1)); }
-  entrySet() { return copyView(JavaSet, listKeys(this).map((key) => new MapEntry(this, key))); }
-  forEach(visit) { for (const key of listKeys(this)) visit(key, this[key]); }
-  clear() { for (const key of Object.keys(this)) delete this[key]; }
-  toString() { return `{${Object.entries(this).map(([key, value]) => `${key}=${value}`).join(", ")}}`; }
+  keySet() { return copyView(JavaSet, listKeys(this)); }
+  values() { return copyView(JavaList, listValues(this)); }
+  entrySet() { return copyView(JavaSet, listMapEntries(this)); }
+  forEach(visit) { for (const { key, value } of listMapEntries(this)) visit(key, value); }
+  clear() { contents.get(this).entries.clear(); }
+  toString() { return `{${listEntries(this).map(([key, value]) => `${key}=${value}`).join(", ")}}`; }
+  toJSON() { return Object.fromEntries(listEntries(this)); }
+  [inspect.custom]() { return Object.fromEntries(listEntries(this)); }
 
   putAll(other) {
-    inheritClasses(this, other);
-    for (const [key, value] of Object.entries(other)) writeEntry(this, key, value);
+    for (const [key, value] of listEntries(other)) writeEntry(this, key, value ?? null, readKeyClass(other));
   }
 
   put(key, value) {
     const former = readEntry(this, key);
-    writeEntry(this, key, value);
+    writeEntry(this, key, toJava(value));
     return former;
   }
 
   putIfAbsent(key, value) {
     const former = readEntry(this, key);
-    if (former === null) writeEntry(this, key, value);
+    if (former === null) writeEntry(this, key, toJava(value));
     return former;
   }
 
   remove(key, ...expected) {
     const former = readEntry(this, key);
-    const isRemoved = Object.hasOwn(this, key) && (!expected.length || areEqual(former, expected[0]));
-    if (isRemoved) delete this[key];
+    const isRemoved = hasKey(this, key) && (!expected.length || areEqual(former, toJava(expected[0])));
+    if (isRemoved) contents.get(this).entries.delete(String(key));
     return expected.length ? isRemoved : former;
   }
-}
-
-export function parseCollection(json, className) {
-  const parsed = JSON.parse(json, (_, part) => {
-    if (!isObject(part)) return part;
-    return Array.isArray(part) ? JavaList.from(part) : Object.setPrototypeOf(part, JavaMap.prototype);
-  });
-  if (Array.isArray(parsed) && /^java\.util\.\w*Set\b/.test(className)) Object.setPrototypeOf(parsed, JavaSet.prototype);
-  if (isObject(parsed)) recordClasses(parsed, className);
-  return parsed;
 }
 
 function defineClass(name, type) {
   const className = `java.util.${name}`;
   // The argument is a collection to copy, or a capacity.
   function create(source) {
-    const collection = new type();
-    classNames.set(collection, className);
-    if (isObject(source)) collection[type === JavaMap ? "putAll" : "addAll"](source);
+    const collection = type === JavaMap ? makeMap() : new type();
+    declaredClasses.set(collection, new JavaClass(className));
+    if (isObject(toPlain(source))) collection[type === JavaMap ? "putAll" : "addAll"](source);
     return collection;
   }
   const isInstance = (value) => value instanceof type;

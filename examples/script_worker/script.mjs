@@ -1,6 +1,9 @@
 // Runs one script with the names that Camunda 7 gives it. Add here what else your scripts need.
 import vm from "node:vm";
 import { COLLECTION_CLASSES } from "./collections.mjs";
+import { readJson, writeJson } from "./json.mjs";
+import { addOperators } from "./operators.mjs";
+import { rewrite } from "./rewriting.mjs";
 import { runSupported, Unsupported } from "./unsupported.mjs";
 import { JsonNode } from "./variables.mjs";
 
@@ -74,9 +77,10 @@ export function runScript(task, variables, timeout) {
   // A contextified object would hide the error of a variable that cannot be read, as if the variable did not exist.
   const context = vm.createContext(vm.constants.DONT_CONTEXTIFY, { microtaskMode: "afterEvaluate" });
   STRING_METHODS.runInContext(context);
+  addOperators(context);
   Object.assign(context, {
     execution: makeExecution(task, variables),
-    S: (value) => new JsonNode(JSON.parse(typeof value === "string" ? value : JSON.stringify(value))),
+    S: (value) => new JsonNode(readJson(typeof value === "string" ? value : writeJson(value))),
     print: console.log,
     console,
     Java: { type: findClass },
@@ -94,6 +98,7 @@ export function runScript(task, variables, timeout) {
       set: (value) => assigned.set(name, value),
     });
   }
-  const result = runSupported(() => vm.runInContext(script, context, { filename: task.activityId, timeout }));
-  if (resultVariable) variables.set(resultVariable, result);
+  const result = runSupported(() => vm.runInContext(rewrite(script), context, { filename: task.activityId, timeout }));
+  // As in Camunda 7, a script without a result leaves its variable alone.
+  if (resultVariable && result !== null && result !== undefined) variables.set(resultVariable, result);
 }

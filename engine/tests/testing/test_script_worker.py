@@ -6,12 +6,29 @@ import shutil
 import subprocess
 from xml.sax.saxutils import escape
 
+import msgspec
 import pytest
+from flowplane_engine.core.imports.documents import Instance
+from flowplane_engine.core.imports.java_variables import convert_variables
 from flowplane_engine.languages.bpmn.camunda7 import script_needs
-from tests.node.camunda7.client import AS_JSON, CATCH_ERROR, EACH_TYPE, REVIEW, Api, model, new_name, step, typed
+from tests.core.imports import sources
+from tests.node.camunda7.client import (
+    AS_JSON,
+    CATCH_ERROR,
+    EACH_TYPE,
+    REVIEW,
+    Api,
+    external,
+    model,
+    new_name,
+    step,
+    typed,
+)
 from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
 from tests.servers.camunda7 import running_camunda7
+from tests.servers.java_values import deserialize, serialize_all
+from tests.testing.script_classes import JAVA_OBJECTS, SINGLE_VALUES, STORED_CLASSES, TYPED_RESULTS
 
 from tests.waiting import wait_until
 
@@ -95,7 +112,7 @@ def test_a_script_reads_and_writes_typed_variables(api):
         execution.getProcessBusinessKey() + S('{"x": "!"}').prop("x").stringValue();
     """
     expected = {
-        "large": typed("Long", 16),
+        "large": typed("Double", 16.0),
         "real": typed("Double", 6.0),
         "later": typed("Date", "2027-01-31T10:00:01.250+0000"),
         "list": typed("Object", "[null,null]", objectTypeName="java.util.ArrayList", **AS_JSON),
@@ -131,13 +148,11 @@ def test_a_script_throws_a_bpmn_error(api):
             'try { execution.tenantId } catch (error) { throw new org.camunda.bpm.engine.delegate.BpmnError("NO") }',
             "no execution.tenantId",
         ),
-        ("names.addAll(ids)", "would lose their class"),
-        ('var all = new java.util.HashMap(); all.put("ids", ids); all', "would lose its class"),
-        ("var some = new java.util.ArrayList(); some.add(ids.get(0)); some", "may have lost the class java.lang.Long"),
-        ("ids.filter(function (id) { return id > 7 })", "may have lost the class java.lang.Long"),
-        ('var all = new java.util.ArrayList(ids); all.add("x"); all', "cannot hold other values"),
+        ("byId[7]", "Brackets lose the class of the key 7"),
+        ('byId.put("x", 1)', "The keys of a map must be all"),
+        ("for (var id of Array(99)) names.add(large), names.add(1)", "mixes more classes than its type can name"),
         ("byHugeId.keySet().size()", "not exact"),
-        ("price", "no class java.math.BigDecimal"),
+        ("price + 1", "no class java.math.BigDecimal"),
         ("0 / 0", "NaN"),
         ("new Set([1])", "cannot hold"),
         (r'execution.setVariable("a\0", 1)', "U+0000"),
@@ -248,6 +263,68 @@ def test_a_copy_keeps_its_longs_as_in_camunda_7(api, theirs, script, condition):
 
         wait_until(lambda: engine.get("task", processInstanceId=instance))  # noqa: B023 - called at once
         assert [it["assignee"] for it in engine.get("task", processInstanceId=instance)] == ["is-true"]
+
+
+def test_a_script_without_a_result_leaves_its_variable_alone_as_in_camunda_7(api, theirs):
+    assert run(api, "null") == run(theirs, "null") == ("review", {})
+
+
+def list_results(engine, given, script, expressions):
+    """Return the type and the value of what JUEL gives for each expression after a script."""
+    name = new_name()
+    work = step("scriptTask", "work", 'scriptFormat="JavaScript"', f"<script>{escape(script)}</script>")
+    outputs = "".join(
+        f'<camunda:inputParameter name="is{number}">${{{escape(it)}}}</camunda:inputParameter>'
+        for number, it in enumerate(expressions)
+    )
+    mapping = f"<camunda:inputOutput>{outputs}</camunda:inputOutput>"
+    engine.deploy(model(name, work, external(name, "look", extensions=mapping)))
+    instance = engine.start(name, variables=given)
+    wait_until(
+        lambda: engine.get("external-task", topicName=name) or engine.get("incident", processInstanceId=instance)
+    )
+    assert [it["incidentMessage"] for it in engine.get("incident", processInstanceId=instance)] == []
+    (task,) = engine.fetch(name)
+    found = [task["variables"][f"is{number}"] for number in range(len(expressions))]
+    return [(it["type"], it["value"]) for it in found]
+
+
+@pytest.fixture(scope="module", params=["api", "theirs"])
+def engine_with_values(request):
+    """Return an engine, and variables. A cluster gets the Java objects as an import converts them."""
+    objects = serialize_all(JAVA_OBJECTS)
+    if request.param == "api":
+        objects = {name: convert_as_import(request.getfixturevalue("theirs"), it) for name, it in objects.items()}
+    return request.getfixturevalue(request.param), SINGLE_VALUES | objects
+
+
+def convert_as_import(theirs, given):
+    shown = json.dumps({"value": deserialize(theirs, given)})
+    row = sources.variable("it", given["value"], "a", type="Object", valueInfo=given["valueInfo"], deserialized=shown)
+    document = msgspec.json.decode(json.dumps(sources.instance("a", variables=[row])), type=Instance)
+    convert_variables(document)
+    (converted,) = document.variables
+    return typed("Object", json.loads(converted.deserialized)["value"], **converted.value_info, **AS_JSON)
+
+
+@pytest.mark.parametrize("kind", TYPED_RESULTS)
+def test_a_value_has_the_same_class_as_in_camunda_7(engine_with_values, kind):
+    expected = TYPED_RESULTS[kind]
+    bodies = [text if "return" in text else f"return {text}" for text in expected]
+    script = "".join(f'execution.setVariable("r{at}", (function () {{ {it} }})());' for at, it in enumerate(bodies))
+
+    found = list_results(*engine_with_values, script, [f"r{at}" for at in range(len(expected))])
+
+    assert dict(zip(expected, found, strict=True)) == {text: (kind, value) for text, value in expected.items()}
+
+
+@pytest.mark.parametrize("script", STORED_CLASSES)
+def test_a_stored_value_has_the_same_classes_as_in_camunda_7(engine_with_values, script):
+    conditions = STORED_CLASSES[script]
+
+    found = list_results(*engine_with_values, script, conditions)
+
+    assert dict(zip(conditions, found, strict=True)) == dict.fromkeys(conditions, ("Boolean", True))
 
 
 def test_a_string_has_the_methods_of_java_that_nashorn_gave_it(api):

@@ -12,7 +12,7 @@ import msgspec
 from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 from flowplane_engine.languages.juel import hide_members, type_of
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
-from flowplane_engine.languages.variable_types import attach_types, fits_type
+from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH, attach_types, fits_type
 from flowplane_engine.protocol.camunda7.names import read_date, write_date
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -126,7 +126,10 @@ def _read_type(name: str, variable: TypedValue) -> str:
     class_name = details.get("objectTypeName") or ""
     if not class_name and variable.value != _NULL:
         raise _refuse(name, "is an Object, so its valueInfo needs an objectTypeName")
-    return f"{_OBJECT}{class_name}"
+    # A client that sends a variable back as it came keeps the classes of its items.
+    exact_type = f"{_OBJECT}{details.get('exactTypeName')}"
+    type_name = f"{_OBJECT}{class_name}"
+    return exact_type if len(exact_type) <= MAX_TYPE_LENGTH and hide_members(exact_type) == type_name else type_name
 
 
 def _convert(value: bytes, type_name: str) -> bytes:
@@ -185,10 +188,14 @@ def write_value(value: bytes, type_name: str | None, *, deserializes: bool = Fal
         if reference := read_file_reference(value):
             return {"type": type_name, "value": None, "valueInfo": reference.describe()}
         type_name = None
-    type_name = hide_members(type_name or type_of(value))
+    stored_type = type_name or type_of(value)
+    type_name = hide_members(stored_type)
     details = {}
     if type_name.startswith(_OBJECT):
         details = {"objectTypeName": type_name.removeprefix(_OBJECT) or None, "serializationDataFormat": _JSON_FORMAT}
+        if type_name != stored_type:
+            # Java's readers would refuse this name, but the script worker needs the class of each item.
+            details["exactTypeName"] = stored_type.removeprefix(_OBJECT)
         type_name = "Object"
     written: object = msgspec.Raw(value)
     if type_name in ("Object", "Json") and not deserializes and value != b"null":
