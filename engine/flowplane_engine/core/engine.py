@@ -634,7 +634,7 @@ class Engine:
         self._execution.last_process_id = decision.id
         variables, types = detach_types(variables)
         zone = select_zone(decision, self.state.controls.time_zone)
-        given = read_dates(decode_json(variables), types or {}, zone)
+        given = read_dates(decode_json(variables), types or {}, zone, has_opaque=decision.file.is_camunda7)
         context = Context(given, self.state.now, self.state.cluster_variables.platform, zone)
         evaluation = evaluate(decision, context, types)
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)

@@ -79,7 +79,7 @@ def notify_creation(tokens: Tokens, settings: Settings, context: Context, header
     return prepare_headers(join(host.task_headers), tokens.state.now)
 
 
-def read_decision_variables(context: Context, zone: str) -> None:
+def read_decision_variables(context: Context, zone: str, *, has_opaque: bool) -> None:
     """Give FEEL the variables that JUEL sees, with the Dates as local times of a zone."""
     host: JuelHost = context.host
 
@@ -88,7 +88,7 @@ def read_decision_variables(context: Context, zone: str) -> None:
         stored = host.get_variable(name, is_local=False)
         assert stored is not None
         context.spend(1 + len(stored.json) // 20)
-        return read_stored(stored, zone)
+        return read_stored(stored, zone, has_opaque=has_opaque)
 
     context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 

@@ -56,7 +56,8 @@ class Decisions:
             reason = f"No decision with the id {decision_id!r} is deployed."
             raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
         if element.camunda7 is not None:
-            camunda7.read_decision_variables(context, select_zone(decision, context.zone))
+            zone = select_zone(decision, context.zone)
+            camunda7.read_decision_variables(context, zone, has_opaque=decision.file.is_camunda7)
         evaluation = evaluate(decision, context)
         if evaluation.failure:
             record_evaluation(self._tokens, instance.key, decision, evaluation)

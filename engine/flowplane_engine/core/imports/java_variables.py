@@ -127,7 +127,7 @@ def _convert_variable(variable: Variable, data_format: str, room: _Room) -> None
 
 
 def list_changes(variable: Variable) -> Iterator[str]:
-    """Yield a warning for each thing that an application may notice of a variable's conversion."""
+    """Yield a warning for each thing that a worker may notice of a variable's conversion. No expression does."""
     if variable.deserialized is None:
         return
     subject = f"The Java object {variable.name!r}"
@@ -135,10 +135,6 @@ def list_changes(variable: Variable) -> Iterator[str]:
     yield f"{subject} becomes JSON."
     if "{" in classes:
         yield f"{subject} mixes classes. Expressions keep them, but a worker may get plain numbers and texts instead."
-    if "Set<" in classes:
-        yield f"{subject} holds a set. FEEL in a decision reads it as a list, where Camunda 7 finds no items."
-    if "[" in classes:
-        yield f"{subject} holds an array. FEEL in a decision reads it as a list, where Camunda 7 finds no items."
     if "java.time." in classes:
         yield (
             f"{subject} holds a value of java.time. A Java worker needs Jackson's JavaTimeModule to read it, "

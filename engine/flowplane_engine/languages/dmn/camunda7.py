@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
-from flowplane_engine.languages.dmn.camunda7_values import read_date, write_date
+from flowplane_engine.languages.dmn.camunda7_values import read_date, read_stored, write_date
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
-from flowplane_engine.languages.juel import Stored, type_of
+from flowplane_engine.languages.juel import JuelExpression, Stored, type_of
+from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import fits_type
@@ -37,7 +38,7 @@ def convert(value: Any, type_ref: str, zone: str) -> Any:
         return value
     text = as_text(value)
     if type_ref == "string":
-        return text
+        return _write_as_java(value) if type(value) in (list, dict) else text
     if type_ref == "boolean" and text.lower() in ("true", "false"):
         return text.lower() == "true"
     if type_ref == "date" and "T" in text:
@@ -48,6 +49,15 @@ def convert(value: Any, type_ref: str, zone: str) -> Any:
     if type_ref in ("integer", "long") and _NUMBER.fullmatch(text) and fits_type(text.encode(), type_ref.title()):
         return int(text)
     raise EvaluationError(f"{text[:100]!r} is no value of the type {type_ref}")
+
+
+def _write_as_java(value: Any) -> str:
+    """Camunda 7 turns a result of FEEL into a List or a Map, before it writes that as a text."""
+    if type(value) is list:
+        return f"[{', '.join(map(_write_as_java, value))}]"
+    if type(value) is dict:
+        return f"{{{', '.join(f'{key}={_write_as_java(item)}' for key, item in value.items())}}}"
+    return write_double(float(value)) if type_name(value) == "number" and value != int(value) else as_text(value)
 
 
 class _Cell(NamedTuple):
@@ -84,13 +94,26 @@ def _list_cells(found: EvaluatedDecision) -> list[dict[str, _Cell]]:
     return rows
 
 
+def keep_java_values(found: EvaluatedDecision, context: Context) -> None:
+    """Fill in the `java_values` of a decision that has just been evaluated."""
+    cells = [cell for row in _list_cells(found) for cell in row.values() if cell.type_ref not in _TYPES]
+    formulas = [cell.formula for cell in cells if isinstance(cell.formula, JuelExpression)]
+    found.java_values = {formula: formula.evaluate_stored(context) for formula in formulas}
+
+
+def _find_java_value(found: EvaluatedDecision, cell: _Cell) -> Stored | None:
+    return found.java_values.get(cell.formula) if found.java_values and cell.formula else None
+
+
 def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, Any], dict[str, Supplier]]:
     """Return the variables that a result gives to later decisions, for FEEL and for JUEL: one for each output."""
     values: dict[str, list[Any]] = {}
     suppliers: dict[str, list[Supplier]] = {}
     for row in _list_cells(found):
         for name, cell in row.items():
-            values.setdefault(name, []).append(cell.value)
+            stored = _find_java_value(found, cell)
+            value = read_stored(stored, context.zone, has_opaque=True) if stored else cell.value
+            values.setdefault(name, []).append(value)
             suppliers.setdefault(name, []).append(supply(cell.value, cell.type_ref, cell.formula, context))
     table = found.decision.logic
     if isinstance(table, Table) and not table.aggregation and table.hit_policy in _POLICIES_WITH_LISTS:
@@ -104,8 +127,12 @@ def _collect(column: list[Supplier]) -> TypedList:
 
 def list_rows(evaluation: Evaluation) -> list[dict[str, Stored]]:
     """Return the result list of a successful evaluation."""
-    rows = _list_cells(evaluation.decisions[-1])
-    return [{name: _store(cell.value, cell.type_ref, evaluation.zone) for name, cell in row.items()} for row in rows]
+    found = evaluation.decisions[-1]
+    zone = evaluation.zone
+    return [
+        {name: _find_java_value(found, cell) or _store(cell.value, cell.type_ref, zone) for name, cell in row.items()}
+        for row in _list_cells(found)
+    ]
 
 
 def _store(value: Any, type_ref: str, zone: str) -> Stored:

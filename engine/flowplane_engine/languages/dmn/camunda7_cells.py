@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from flowplane_engine.languages.dmn.camunda7_objects import keep_texts
 from flowplane_engine.languages.dmn.camunda7_values import read_stored
 from flowplane_engine.languages.feel import Context, UnaryTests
 from flowplane_engine.languages.feel.context import Scope
@@ -12,6 +11,9 @@ from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.feel.unary_tests import INPUT, CompiledTest, ConstantTests, Outcome
 from flowplane_engine.languages.feel.values import is_in
 from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
+from flowplane_engine.languages.juel.coercion import to_text
+from flowplane_engine.languages.juel.object_types import OBJECT
+from flowplane_engine.languages.juel.stored import load
 
 
 class FeelCondition(UnaryTests):
@@ -68,14 +70,19 @@ class JuelCondition(UnaryTests):
 class JuelFormula(JuelExpression):
     """JUEL in an input, an output or a literal expression. `type_ref` is the type of its column or variable."""
 
-    __slots__ = ("type_ref",)
+    __slots__ = ("is_input", "type_ref")
 
     def __init__(self, text: str, type_ref: str = "") -> None:
         super().__init__(text, unsupported=TYPED_GETTERS)
         self.type_ref = type_ref
+        self.is_input = False
 
     def evaluate(self, context: Context, *expected: str) -> Any:
         """See `JuelExpression`. Its Dates are those that FEEL gets from a variable."""
         if expected:
             return super().evaluate(context, *expected)
-        return read_stored(keep_texts(self.evaluate_stored(context), self.type_ref, context), context.zone)
+        stored = self.evaluate_stored(context)
+        # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
+        if self.type_ref == "string" and stored.type.startswith(OBJECT) and stored.json != b"null":
+            return to_text(load(stored), context)
+        return read_stored(stored, context.zone, has_opaque=self.is_input)

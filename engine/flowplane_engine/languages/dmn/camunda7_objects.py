@@ -1,53 +1,48 @@
-"""What FEEL in a Camunda 7 decision sees of Java's own value classes, such as a LocalDate."""
+"""What FEEL in a Camunda 7 decision sees of Java's own classes, such as a LocalDate or a set."""
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from typing import Any, Final
 
-from flowplane_engine.languages.feel import Context, decode_json, parse_temporal
+from flowplane_engine.languages.feel import decode_json, parse_temporal
+from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.feel.temporal import TimeDuration
-from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.java_times import JavaTime, write_time
-from flowplane_engine.languages.juel.object_types import CLASSES, OBJECT, VALUE_CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.stored import Stored, load, store
+from flowplane_engine.languages.juel.object_types import OBJECT, VALUE_CLASSES, ObjectType, read_object_type
 from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import Float
 
-# Camunda 7's FEEL has no type for these. It reads each as a context, which equals no text.
-_OPAQUE: Final = tuple(VALUE_CLASSES[it] for it in ("UUID", "Instant", "ZoneOffset", "ZoneRegion"))
+# Camunda 7's FEEL has no type for these, nor for an array or any other collection that is no List.
+_OPAQUE_VALUES: Final = tuple(VALUE_CLASSES[it] for it in ("UUID", "Instant", "ZoneOffset", "ZoneRegion"))
+# Java's JSON readers make a LinkedList for the interfaces Queue and Deque.
+_NO_LIST: Final = re.compile(r"\[|\w(?:Queue|Deque)\b|Set\b")
+_NEEDS_CONVERSION: Final = re.compile("|".join([_NO_LIST.pattern, *map(re.escape, VALUE_CLASSES.values())]))
 
 
-def keep_texts(result: Stored, type_ref: str, context: Context) -> Stored:
-    """Return a result of JUEL for `read_objects`. In Camunda 7, it reaches its column without passing through FEEL."""
-    if not result.type.startswith(OBJECT) or result.json == b"null":
-        return result
-    if type_ref == "string" and result.type in KINDS:
-        return store(to_text(load(result), context), context)
-    stored_type = result.type
-    for name in _OPAQUE:
-        stored_type = stored_type.replace(name, CLASSES["String"])
-    return Stored(result.json, stored_type)
+def read_objects(value: Any, stored_type: str, *, has_opaque: bool) -> Any:
+    """Return a variable's JSON with those values of FEEL that its type names.
 
-
-def read_objects(value: Any, stored_type: str) -> Any:
-    """Return a variable's JSON with those values of FEEL that its type names."""
-    if not stored_type.startswith(OBJECT):
+    With `has_opaque`, an object for which Camunda 7's FEEL has no type is `OPAQUE`.
+    """
+    if not stored_type.startswith(OBJECT) or not _NEEDS_CONVERSION.search(stored_type):
         return value
-    if "[F" not in stored_type and not any(name in stored_type for name in VALUE_CLASSES.values()):
-        return value
-    return _convert(value, read_object_type(stored_type))
+    return _convert(value, read_object_type(stored_type), has_opaque)
 
 
-def _convert(value: Any, known: ObjectType) -> Any:
-    if value is not None and known.name in _OPAQUE:
-        return {}
+def _convert(value: Any, known: ObjectType, has_opaque: bool) -> Any:
+    if value is not None and known.name in _OPAQUE_VALUES:
+        return OPAQUE if has_opaque else value
     if known.stored_type in KINDS:
         return _convert_single(value, KINDS[known.stored_type])
-    if type(value) is list and not known.has_evident_items:
-        return [_convert(item, known.find_item(position)) for position, item in enumerate(value)]
-    if type(value) is dict and not known.has_evident_items:
-        return {key: _convert(item, known.find_item(key)) for key, item in value.items()}
+    if has_opaque and type(value) is list and _NO_LIST.search(known.name):
+        return OPAQUE
+    names_items = known.arguments or known.members or known.is_array
+    if type(value) is list and names_items:
+        return [_convert(item, known.find_item(position), has_opaque) for position, item in enumerate(value)]
+    if type(value) is dict and names_items:
+        return {key: _convert(item, known.find_item(key), has_opaque) for key, item in value.items()}
     return value
 
 

@@ -16,6 +16,7 @@ from flowplane_engine.languages.feel import (
     parse_temporal,
     type_name,
 )
+from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import read_iso
 from flowplane_engine.languages.juel.object_types import CLASSES, ObjectType, read_object_type
@@ -44,22 +45,24 @@ def write_date(value: Any, zone: str) -> str:
     return read_time(as_text(value), zone)
 
 
-def read_dates(variables: Mapping[str, Any], types: Mapping[str, str], zone: str) -> dict[str, Any]:
+def read_dates(
+    variables: Mapping[str, Any], types: Mapping[str, str], zone: str, *, has_opaque: bool
+) -> dict[str, Any]:
     """Return the variables for a decision, in which each Date is a date and time of FEEL."""
     values = dict(variables)
     for name, stored_type in types.items():
         if name in values:
-            values[name] = _apply_type(values[name], stored_type, zone)
+            values[name] = _apply_type(values[name], stored_type, zone, has_opaque)
     return values
 
 
-def read_stored(stored: Stored, zone: str) -> Any:
-    """Return a variable as FEEL in a decision sees it."""
-    return _apply_type(decode_json(stored.json), stored.type, zone)
+def read_stored(stored: Stored, zone: str, *, has_opaque: bool) -> Any:
+    """Return a variable as FEEL in a decision sees it. `has_opaque` is as for `read_objects`."""
+    return _apply_type(decode_json(stored.json), stored.type, zone, has_opaque)
 
 
-def _apply_type(value: Any, stored_type: str, zone: str) -> Any:
-    value = read_objects(value, stored_type)
+def _apply_type(value: Any, stored_type: str, zone: str, has_opaque: bool) -> Any:
+    value = read_objects(value, stored_type, has_opaque=has_opaque)
     if stored_type == "Date":
         return _find_dates(value, _DATE, zone)
     return _find_dates(value, read_object_type(stored_type), zone) if _DATE.name in stored_type else value
@@ -71,7 +74,7 @@ def _find_dates(value: Any, known: ObjectType, zone: str) -> Any:
             return read_date(value, zone)
     if type(value) is list and not known.has_evident_items:
         return [_find_dates(item, known.find_item(position), zone) for position, item in enumerate(value)]
-    if type(value) is dict and not known.has_evident_items:
+    if type(value) is dict and value is not OPAQUE and not known.has_evident_items:
         return {key: _find_dates(item, known.find_item(key), zone) for key, item in value.items()}
     return value
 

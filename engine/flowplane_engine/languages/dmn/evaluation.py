@@ -7,7 +7,7 @@ from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
-from flowplane_engine.languages.dmn.camunda7 import convert, name_results
+from flowplane_engine.languages.dmn.camunda7 import convert, keep_java_values, name_results
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.results import EvaluatedDecision as EvaluatedDecision
@@ -59,6 +59,8 @@ def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | No
                 found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref, zone)
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *[values for _, values in found.matches]], context)
+            if current.file.is_camunda7 and is_plain:
+                keep_java_values(found, context)
             if current.file.is_camunda7 and current is not decision:
                 values, suppliers = name_results(found, context)
                 outputs |= values

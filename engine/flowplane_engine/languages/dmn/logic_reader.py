@@ -192,6 +192,7 @@ class LogicReader:
         type_ref = self.read_type(children_of(column, "inputExpression"))
         if isinstance(expression, JuelFormula):
             expression.type_ref = type_ref
+            expression.is_input = True
         variable = ""
         if self.file.is_camunda7:
             variable = read_setting(column, "inputVariable") or "cellInput"

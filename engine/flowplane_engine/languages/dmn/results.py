@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from flowplane_engine.languages.dmn.model import Decision, Rule
+    from flowplane_engine.languages.dmn.model import Decision, Logic, Rule
+    from flowplane_engine.languages.juel import Stored
 
 
 @dataclass(slots=True, kw_only=True)
@@ -19,11 +20,15 @@ class TableTrace:
 
 @dataclass(slots=True)
 class EvaluatedDecision(TableTrace):
-    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`."""
+    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`.
+
+    `java_values` has the results of the JUEL formulas without a declared type, which keep their classes.
+    """
 
     decision: Decision
     result: Any = None
     before_failure: TableTrace | None = None
+    java_values: dict[Logic, Stored] | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
 from flowplane_engine.languages.feel.functions import FUNCTIONS, compile_call
 from flowplane_engine.languages.feel.loops import Loop, compile_for, compile_quantifier
+from flowplane_engine.languages.feel.opaque import OPAQUE, guard_opaque, refuse_opaque
 from flowplane_engine.languages.feel.operators import (
     compile_membership,
     compile_operation,
@@ -28,6 +29,8 @@ from flowplane_engine.languages.feel.values import Function, Range, UnaryTest, m
 
 # Their results may contain the same large value many times.
 _MAKES_DATA = (syntax.ListLiteral, syntax.ContextLiteral, syntax.Loop, syntax.Call)
+# Their results may be a part of a variable.
+_READS_DATA = (syntax.Name, syntax.Property, syntax.Filter, syntax.Call)
 
 MAX_HEIGHT = 250
 """The maximum nesting depth. Each operator in a chain counts as one level."""
@@ -70,8 +73,8 @@ class Compiler:
 
         return evaluate_and_check
 
-    def compile(self, node: syntax.Node) -> Evaluate:
-        """Compile a part of the expression."""
+    def compile(self, node: syntax.Node, *, may_be_opaque: bool = False) -> Evaluate:
+        """Compile a part of the expression. It may be `OPAQUE` if it is the whole expression, or its user says so."""
         self._makes_data = self._makes_data or type(node) in _MAKES_DATA
         self._count += 1
         self._height += 1
@@ -79,6 +82,8 @@ class Compiler:
             raise self._error("this has too many nested parts")
         evaluate = _RULES[type(node)](self, node)
         self._height -= 1
+        if self._is_lenient and self._height and not may_be_opaque and type(node) in _READS_DATA:
+            evaluate = guard_opaque(evaluate, repr(shorten(node.source, 80)))
         if self._is_lenient and type(node) not in (syntax.Literal, syntax.Name):
             return null_on_error(evaluate)
         return evaluate
@@ -122,12 +127,17 @@ class Compiler:
 
         def find_variable(frame: Frame) -> Any:
             value = _look_up(frame, name)
-            return frame.context.null(f"there is no variable {name!r}") if value is _NOTHING else value
+            if value is not _NOTHING:
+                return value
+            # In a filter, the name may be a property of the item.
+            if _look_up(frame, "item") is OPAQUE:
+                refuse_opaque(f"the item with {name!r}")
+            return frame.context.null(f"there is no variable {name!r}")
 
         return find_variable
 
     def list_literal(self, node: syntax.ListLiteral) -> Evaluate:
-        items = [self.compile(item) for item in node.items]
+        items = [self.compile(item, may_be_opaque=True) for item in node.items]
         return lambda frame: [item(frame) for item in items]
 
     def test_list(self, node: syntax.TestList) -> Evaluate:
@@ -139,7 +149,7 @@ class Compiler:
         entries = []
         for key, value in node.entries.items():
             known.add(key)  # before its value: a function may call itself
-            entries.append((key, self.compile(value)))
+            entries.append((key, self.compile(value, may_be_opaque=True)))
         self._defined.pop()
 
         def evaluate(frame: Frame) -> dict[str, Any]:
@@ -174,8 +184,10 @@ class Compiler:
     # Operators
 
     def operation(self, node: syntax.Operation) -> Evaluate:
-        left, right = self.compile(node.left), self.compile(node.right)
-        if node.operator in ("=", "!="):
+        is_equality = node.operator in ("=", "!=")
+        left = self.compile(node.left, may_be_opaque=is_equality and type(node.right) is syntax.Literal)
+        right = self.compile(node.right, may_be_opaque=is_equality and type(node.left) is syntax.Literal)
+        if is_equality:
             if _is_null(node.left):
                 right = null_on_error(right)
             elif _is_null(node.right):

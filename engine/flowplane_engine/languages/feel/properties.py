@@ -8,6 +8,7 @@ from typing import Any
 from flowplane_engine.languages.feel import arithmetic
 from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.days import DAY, HOUR, MINUTE, SECOND, date_of, weekday_of
+from flowplane_engine.languages.feel.opaque import OPAQUE, refuse_opaque
 from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
 from flowplane_engine.languages.feel.values import Range
 
@@ -73,5 +74,10 @@ def read_property(value: Any, name: str, context: Context) -> Any:
     """
     if type(value) is list:
         context.spend(len(value), 10 * len(value))
-        return [item.get(name) if type(item) is dict else read_property(item, name, context) for item in value]
+        return [
+            item.get(name) if type(item) is dict and item is not OPAQUE else read_property(item, name, context)
+            for item in value
+        ]
+    if value is OPAQUE:
+        refuse_opaque(f"the item with {name!r}")
     return None if value is None or type(value) in WITHOUT_PROPERTIES else _PARTS[type(value)][name](value)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, MAX_DEPTH, ObjectType, read_object_type
-from flowplane_engine.languages.juel.values import TypedArray, TypedList, TypedMap, name_type
+from flowplane_engine.languages.juel.values import TypedArray, TypedList, TypedMap, TypedSet, name_type
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -92,4 +92,4 @@ def _name_kind(value: Any) -> str:
     known = _read_class(value)
     if type(value) is TypedArray:
         return known.name
-    return "Set" if known.is_set else name_type(value)
+    return "Set" if known.is_set or type(value) is TypedSet else name_type(value)

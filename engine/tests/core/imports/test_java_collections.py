@@ -10,7 +10,8 @@ from flowplane_engine.core.imports.documents import Instance
 from flowplane_engine.core.imports.java_classes import MAX_VALUES, open_collection
 from flowplane_engine.core.imports.java_streams import NotConvertible, read_stream
 from flowplane_engine.core.imports.java_variables import convert_variables
-from tests.core.camunda7.build import external, line, listener, parameters
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from tests.core.camunda7.build import decisions, external, line, listener, literal, node, parameters
 from tests.core.imports.java_examples import RECORDED, REFUSED, RESULTS
 from tests.core.imports.sources import Import, activity, instance, task, variable
 
@@ -71,6 +72,21 @@ def test_a_part_keeps_its_classes_in_a_variable_of_its_own():
     assert go_on(example(java), external("bill", copy, test))["found"] is True
 
 
+@pytest.mark.parametrize("java", ["fill(new HashSet<>(500), 2L, 17L)", 'new String[] {"a", "b"}'])
+def test_a_decision_gives_an_incident_where_camunda_7_finds_no_items(java):
+    decide = node("businessRuleTask", "decide", c_decisionRef="size")
+    scenario = Import(line(external("ship"), decide))
+    scenario.stage(waiting_with(example(java)))
+    scenario.commit()
+    file = "size.dmn", decisions(literal("size", "result", "count(value)"))
+    scenario.do(scenario.engine.deploy, [file], choice=DialectChoice.CAMUNDA7)
+
+    scenario.complete("ship")
+
+    (incident,) = scenario.incidents()
+    assert "'value' is a Java set, array or other object" in incident.message
+
+
 @pytest.mark.parametrize("java", REFUSED)
 def test_what_would_change_a_result_is_refused(java):
     assert f"The variable 'value' {REFUSED[java]}" in stage(example(java)).refusal
@@ -81,8 +97,8 @@ def test_what_would_change_a_result_is_refused(java):
     [
         (LONGS, ["becomes JSON"]),
         ("List.of(7, (short) 8, 9L, 7.0)", ["becomes JSON", "mixes classes"]),
-        ("fill(new HashSet<>(500), 2L, 17L)", ["becomes JSON", "holds a set"]),
-        ('new String[] {"a", "b"}', ["becomes JSON", "holds an array"]),
+        ("fill(new HashSet<>(500), 2L, 17L)", ["becomes JSON"]),
+        ('new String[] {"a", "b"}', ["becomes JSON"]),
         ('LocalDate.parse("2027-01-31")', ["becomes JSON", "holds a value of java"]),
     ],
 )

@@ -22,7 +22,6 @@ FOR_DECISIONS = {
     "order": 'put(new HashMap<>(), "id", 7L, "due", new Date(1801389600250L), "note", "x")',
     "tags": "fill(new HashSet<>(), 7L, 8L)",
 }
-# That FEEL reads a set as a list is a documented difference.
 FEEL = (
     "list contains(ids, integer7)",
     "sum(ids)",
@@ -31,6 +30,8 @@ FEEL = (
     "order.due.year",
     "order.id + 1",
     'get value(names, "7")',
+    "tags != null",
+    "string([tags])",
 )
 JUEL = (
     "ids.contains(7)",
@@ -137,6 +138,23 @@ def test_decisions_read_the_same_classes(engines):
 
     assert len(expected) == len(parts)
     assert found == expected
+
+
+@pytest.mark.parametrize("java", ["fill(new HashSet<>(), 7L)", "Set.of(7L)", "new long[] {7}", "new Object[] {7L}"])
+def test_a_decision_gives_an_incident_where_camunda_7_finds_no_items(engines, java):
+    theirs, ours = engines.theirs, engines.ours
+    theirs.deploy(decisions(literal("found", "result", "list contains(ids, 7)")), "rules.dmn")
+    theirs.deploy(line(node("userTask", "before"), decide("found"), node("userTask", "after")))
+    stays, moves = (theirs.start("process", variables=serialize_all({"ids": java})) for _ in range(2))
+    theirs.post(f"task/{theirs.ids('task', processInstanceId=stays).pop()}/complete")
+    assert theirs.variables(stays)["found"]["value"] is None
+    theirs.send("DELETE", f"process-instance/{stays}")
+    engines.move()
+
+    ours.post(f"task/{ours.ids('task', processInstanceId=moves).pop()}/complete")
+
+    (incident,) = ours.get("incident", processInstanceId=moves)
+    assert "'ids' is a Java set, array or other object" in incident["incidentMessage"]
 
 
 def test_a_worker_gets_the_classes_in_a_name_that_java_reads(engines):
