@@ -162,14 +162,6 @@ EXAMPLES = {
     Scripts.REMOVED_VARIABLE: [
         line(node("scriptTask", "it", tag("script", "execution.removeVariable(name)"), scriptFormat="javascript"))
     ],
-    Scripts.TYPE_OF_NUMBER: [
-        line(node("scriptTask", "it", tag("script", script), scriptFormat="javascript"))
-        for script in (
-            'execution.setVariable("copy", customerId)',
-            'execution.setVariable("copy", execution.getVariable("customerId"))',
-            'var id = execution.getVariable("customerId"); execution.setVariable("copy", id)',
-        )
-    ],
     Events.TIME_ZONE: [
         timer("0 0 6 * * ?"),
         timer("${delayUntil}").replace(b"timeCycle", b"timeDate"),

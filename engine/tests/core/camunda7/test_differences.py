@@ -45,9 +45,9 @@ def test_a_difference_without_a_warning_says_why():
     assert EXAMPLES.keys().isdisjoint(unwarned)
 
 
-COMPUTING = 'var n = execution.getVariable("a") * 2; execution.setVariable("b", n); execution.setVariable("c", true)'
+COPYING = 'execution.setVariable("b", a)'
 ALIKE = {
-    "a script's own values": line(node("scriptTask", "it", tag("script", COMPUTING), scriptFormat="javascript")),
+    "a script's copy": line(node("scriptTask", "it", tag("script", COPYING), scriptFormat="javascript")),
     "an error's own code": line(external("a"), beside=node("boundaryEvent", "b", ONE_ERROR, attachedToRef="a")),
     "the id of the instance": with_input("${execution.processInstanceId} ${order.id} ${order.executionId}"),
     "a task's own variable": line(

@@ -21,7 +21,6 @@ from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
 from flowplane_engine.languages.bpmn.camunda7.script_needs import (
     LANGUAGES,
-    copies_variable,
     list_needs,
     removes_variable,
 )
@@ -163,8 +162,6 @@ class ActivityReader:
         self._warn_of_worker("has a script", f"script:{language}")
         if removes_variable(script):
             self._source.warnings.add(self._xml, *Scripts.REMOVED_VARIABLE.describe())
-        if copies_variable(script):
-            self._source.warnings.add(self._xml, *Scripts.TYPE_OF_NUMBER.describe())
         if needs := list_needs(script):
             text = f"has a script that uses {shorten(', '.join(needs), 230)}, which the example worker lacks"
             self._source.warnings.add(

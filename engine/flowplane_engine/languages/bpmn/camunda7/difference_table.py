@@ -208,14 +208,6 @@ class Scripts(Difference):
         warning="has a script that removes a variable, which gives an incident if that exists: set it to null instead",
         code=WarningCode.MISSING_IN_WORKER,
     )
-    TYPE_OF_NUMBER = Warned(
-        "A number from a script has the type of the variable that it replaces,",
-        "or else the type that fits its value. In Camunda 7, a copy keeps the type of its original, and a sum with a "
-        "Long is a Double. So a small Long that a script copies to a new variable is an Integer here.",
-        place="a JavaScript task that gives `execution.setVariable` another variable's value",
-        warning="has a script that copies a variable, which makes an Integer of a small Long or a whole Double: "
-        "copy such a number in an output parameter",
-    )
 
 
 class Events(Difference):
@@ -410,8 +402,8 @@ class Decisions(Difference):
         "unlike in Camunda 7. Only singleEntry keeps its type",
     )
     UNTYPED_OUTPUT = Warned(
-        "An output without a type gets the type that fits its value.",
-        "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration, a day or a UUID is a text.",
+        "An output in FEEL without a type gets the type that fits its value.",
+        "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration or a day is a text.",
         place="a decision in which such an output makes a time or a duration",
         warning="gives a time or a duration in the output {name}, which has no type. It becomes a Date or a text, "
         "and has another class in Camunda 7",
@@ -427,10 +419,12 @@ class Decisions(Difference):
         "so `count(5)` is 1 and not null.",
         reason=_DEPENDS_ON_VALUES,
     )
-    JAVA_SET = Unwarned(
-        "FEEL reads a Java set or array as a list.",
-        "In Camunda 7, `count` and `list contains` give null for it.",
-        reason=_DEPENDS_ON_VALUES,
+    JAVA_OBJECT = Unwarned(
+        "FEEL fails when it looks into a Java set, array, UUID or Instant.",
+        "Camunda 7 finds no items there, so its `count` and `list contains` give null, and it calls Java's methods, as "
+        "in `tags.size`. Store such a value as a list or a text, or read it with JUEL. As a whole input or output, and "
+        "in a comparison with a constant, it is an empty context in both engines.",
+        reason="it depends on the values of variables, and the incident shows it",
     )
     TIME_AS_TEXT = Warned(
         "A time or a duration in a column of the type `string` is written as FEEL writes it,",

@@ -76,18 +76,6 @@ _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 # A function, a class, a variable or a property that the script defines.
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
 _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
-_READING: Final = r"execution\s*+\.\s*+getVariable\s*+\([^()]*+\)"
-# The name of a value that is stored as it is, or nothing if the script reads it in that place.
-_STORED: Final = re.compile(rf"execution\s*+\.\s*+setVariable\s*+\([^,()]*+,\s*+(?:{_READING}|({_NAME}))\s*+\)")
-_READ_INTO: Final = re.compile(rf"({_NAME})\s*+=\s*+{_READING}[ \t]*+(?:[;,\n]|$)")
-_LITERALS: Final = frozenset({"true", "false", "null", "undefined"})
-
-
-def copies_variable(script: str) -> bool:
-    """Return whether it stores a variable's value unchanged, whose type the worker cannot tell from a number."""
-    code = _NO_CODE.sub(_keep_code, script)
-    computed = (_list_defined(code) | _LITERALS) - set(_READ_INTO.findall(code))
-    return any(not name or name not in computed for name in _STORED.findall(code))
 
 
 def removes_variable(script: str) -> bool:
