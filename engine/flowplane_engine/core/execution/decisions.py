@@ -65,7 +65,8 @@ class Decisions:
         if element.camunda7 is None:
             result = encode_json({call.result_name: evaluation.result})
         elif call.result_name:
-            result = encode_stored({call.result_name: shape_result(evaluation, element.camunda7.result_shape)})
+            shaped = shape_result(evaluation, element.camunda7.result_shape, context)
+            result = encode_stored({call.result_name: shaped})
         else:
             result = NO_VARIABLES
         require_room(self._tokens, instance, result)

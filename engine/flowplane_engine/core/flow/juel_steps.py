@@ -5,15 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-import msgspec
-
 from flowplane_engine.core.flow.command_limits import has_room, require_room
 from flowplane_engine.core.records.causes import FROM_INPUT
 from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.variables.juel_host import JuelHost, encode_stored
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.feel import Context, EvaluationError
-from flowplane_engine.languages.juel import JuelExpression, Stored
+from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map
 from flowplane_engine.languages.variable_json import join
 
 if TYPE_CHECKING:
@@ -111,9 +109,9 @@ class JuelStep:
         if isinstance(value, JuelExpression):
             return value.evaluate_stored(self.context)
         if isinstance(value, list):
-            return Stored(join([msgspec.Raw(self._evaluate(item).json) for item in value]))
-        entries = {key.evaluate(self.context, "string"): msgspec.Raw(self._evaluate(item).json) for key, item in value}
-        return Stored(join(dict(sorted(entries.items()))), "Object:java.util.TreeMap")
+            return store_list([self._evaluate(item) for item in value], self.context)
+        entries = {key.evaluate(self.context, "string"): self._evaluate(item) for key, item in value}
+        return store_map(dict(sorted(entries.items())), "Object:java.util.TreeMap", self.context)
 
     def read_transfers(self, transfers: Sequence[Transfer]) -> dict[str, Stored]:
         """Return the variables that mappings pass on. A variable that is missing passes null."""

@@ -8,13 +8,11 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import msgspec
-
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
 from flowplane_engine.languages.dmn.camunda7_values import read_date, read_stored, write_date
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
-from flowplane_engine.languages.juel import JuelExpression, Stored, type_of
+from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map, type_of
 from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
@@ -28,7 +26,7 @@ EMPTY_CELL: Final = "= null"
 
 _TYPES: Final = ("string", "boolean", "integer", "long", "double", "date")
 _NUMBER: Final = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?([eE][-+]?[0-9]{1,2})?")
-_LIST: Final = "Object:java.util.ArrayList"
+_MAP: Final = "Object:java.util.HashMap"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
 
 
@@ -149,7 +147,7 @@ def _store(value: Any, type_ref: str, zone: str) -> Stored:
     return Stored(json, type_of(json))
 
 
-def shape_result(evaluation: Evaluation, shape: str) -> Stored:
+def shape_result(evaluation: Evaluation, shape: str, context: Context) -> Stored:
     """Return the value of a business rule task's result variable. Raises `EvaluationError`."""
     rows = list_rows(evaluation)
     names = {name for row in rows for name in row}
@@ -158,11 +156,10 @@ def shape_result(evaluation: Evaluation, shape: str) -> Stored:
     if shape in ("singleEntry", "collectEntries") and len(names) > 1:
         raise EvaluationError(f"The decision gave {len(names):,} outputs, but {shape} takes one. Use resultList.")
     entries = [entry for row in rows for entry in row.values()]
-    plain = [{name: msgspec.Raw(entry.json) for name, entry in row.items()} for row in rows]
     if shape == "resultList":
-        return Stored(join(plain), _LIST)
+        return store_list([store_map(row, _MAP, context) for row in rows], context)
     if shape == "collectEntries":
-        return Stored(join([msgspec.Raw(entry.json) for entry in entries]), _LIST)
+        return store_list(entries, context)
     if shape == "singleResult" and rows:
-        return Stored(join(plain[0]), "Object:java.util.HashMap")
+        return store_map(rows[0], _MAP, context)
     return next(iter(entries), Stored(b"null", "Null"))

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.camunda7.difference_table import Finding
     from flowplane_engine.languages.bpmn.document import XmlElement
 
-_STORED_AS: Final = {"date": "a text", "long": "an Integer"}
 _MAKES_TIME: Final = re.compile(r'(?:date and time|date|time|duration|now|today)\s*\([^()]*\)\s*(?:$|[-+])|@"')
 # Both engines write a day alike.
 _MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
@@ -36,12 +35,8 @@ class _Column(NamedTuple):
 def list_differences(decision: XmlElement) -> Iterator[Finding]:
     """Check a decision of a file that is read as Camunda 7."""
     for output, cells in _list_outputs(decision):
-        name = repr(shorten(name_of(output)))
-        type_ref = _read_type(output)
-        if type_ref in _STORED_AS:
-            yield Decisions.PLAIN_RESULT.describe(type=type_ref, name=name, stored=_STORED_AS[type_ref])
-        elif not type_ref and any(_MAKES_TIME.match(_read_text(cell)) for cell in cells):
-            yield Decisions.UNTYPED_OUTPUT.describe(name=name)
+        if not _read_type(output) and any(_MAKES_TIME.match(_read_text(cell)) for cell in cells):
+            yield Decisions.UNTYPED_OUTPUT.describe(name=repr(shorten(name_of(output))))
     columns = list(_list_columns(decision))
     for column in columns:
         yield from _describe_conversion(column)

@@ -71,6 +71,12 @@ def _infer_members(collections: list[Any], context: Context, depth: int) -> dict
             by_key[str(key)].append(item)
     members = {}
     for key, items in by_key.items():
+        if all(type(it) is int for it in items):
+            continue
+        # Only a whole number becomes a Long, and clients get no members. So a column can mix Longs and fractions.
+        if {name_type(it) for it in items if it is not None} - {"Double"} == {"Long"}:
+            members[key] = ObjectType(CLASSES["Long"])
+            continue
         found = _infer(items, context, depth)
         if found is None:
             return None
@@ -90,6 +96,8 @@ def _read_class(value: Any) -> ObjectType:
 
 def _name_kind(value: Any) -> str:
     known = _read_class(value)
-    if type(value) is TypedArray:
+    # An application's own class takes no arguments, so Java's readers would refuse it with those of a map.
+    is_own_class = type(value) is TypedMap and known is not ANY and not known.name.startswith("java.util.")
+    if type(value) is TypedArray or is_own_class:
         return known.name
     return "Set" if known.is_set or type(value) is TypedSet else name_type(value)

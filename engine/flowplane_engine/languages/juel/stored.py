@@ -33,7 +33,7 @@ from flowplane_engine.languages.juel.values import (
     TypedValue,
     name_type,
 )
-from flowplane_engine.languages.variable_json import split_list
+from flowplane_engine.languages.variable_json import join, split_list
 from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH, fits_type
 
 _OBJECTS: Final = {
@@ -172,10 +172,44 @@ def store(value: Any, context: Context) -> Stored:
     return Stored(json, _OBJECTS.get(name, name))
 
 
+def store_list(items: list[Stored], context: Context) -> Stored:
+    """Return an ArrayList of stored values, whose type names the classes that their JSON does not tell."""
+    json = join([msgspec.Raw(item.json) for item in items])
+    if all(map(_is_evident, items)):
+        return Stored(json, _OBJECTS["List"])
+    return Stored(json, _name_classes(TypedList(list(map(_load_item, items))), context) or _OBJECTS["List"])
+
+
+def store_map(entries: dict[str, Stored], stored_type: str, context: Context) -> Stored:
+    """Like `store_list`, for a map of a type such as `Object:java.util.HashMap`."""
+    json = join({key: msgspec.Raw(item.json) for key, item in entries.items()})
+    if all(map(_is_evident, entries.values())):
+        return Stored(json, stored_type)
+    loaded = TypedMap({key: _load_item(item) for key, item in entries.items()}, stored_type)
+    return Stored(json, _name_classes(loaded, context) or stored_type)
+
+
+def _load_item(item: Stored) -> Any:
+    try:
+        return load(item)
+    except ValueError:
+        # Another interface has stored a value that does not fit the variable's type.
+        return load(Stored(item.json))
+
+
+def _is_evident(item: Stored) -> bool:
+    if item.type.startswith(OBJECT):
+        return not read_object_type(item.type).stored_type
+    return item.type not in CLASSES or item.type == type_of(item.json)
+
+
 def _name_classes(value: TypedList | TypedMap, context: Context) -> str:
     stored_type = infer_type(value, context).stored_type
     if len(stored_type) > MAX_TYPE_LENGTH:
-        raise EvaluationError(f"the result mixes more classes than a type of {MAX_TYPE_LENGTH:,} characters can name")
+        raise EvaluationError(
+            f"the result mixes more classes than a type of {MAX_TYPE_LENGTH:,} characters can name: "
+            "give its items one class, such as by the type of a decision's output"
+        )
     return stored_type
 
 

@@ -142,10 +142,6 @@ EXAMPLES = {
         )
     ],
     Variables.COLLECTION_READ_ONCE: [line(external("it", repeat(True)))],
-    Variables.PLAIN_COLLECTION: [
-        with_input(tag("c:list", tag("c:value", "${customerId}"))),
-        with_input(tag("c:map", tag("c:entry", "${7}", key="id"))),
-    ],
     Variables.LOCAL_INPUT: [
         line(
             node(
@@ -198,10 +194,6 @@ EXAMPLES = {
         with_input("It is ${execution.getVariableTyped('v')}"),
         with_input("${execution.getVariableLocalTyped('v').toString()}"),
         with_input("${name.concat(execution.getVariableTyped('v'))}"),
-    ],
-    Decisions.PLAIN_RESULT: [
-        decisions(table("it", "a", {"id": "long"}, [["", "7"]])),
-        decisions(table("it", "a", {"due": "date"}, [["", '"2030-01-01T08:00:00"']])),
     ],
     Decisions.TIME_AS_TEXT: [
         decisions(table("it", "a", {"b": "string"}, [["", 'time("10:00:00")']])),

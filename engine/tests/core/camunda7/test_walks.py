@@ -9,6 +9,15 @@ from tests.core.camunda7.build import Camunda7, typed
 from tests.core.camunda7.walks import WALKS
 
 
+def drop_arguments(variable):
+    """Camunda 7 has the items' classes in the serialized bytes, and not in the type's name."""
+    if not isinstance(variable, tuple):
+        return variable
+    value, kind = variable
+    kind = kind.partition("<")[0]
+    return value if kind == "Object:java.util.ArrayList" else (value, kind)
+
+
 def play(walk):
     scenario = Camunda7(*walk.files)
     key = scenario.start(walk.variables, business_id="order-1")
@@ -17,7 +26,7 @@ def play(walk):
         assert (scenario.problems(), set(scenario.jobs()) - TASK_TYPES) == ([], {topic.rstrip("!")})
         scenario.restore_from_snapshot()
         (job,) = scenario.take(topic.rstrip("!"))
-        seen.append(scenario.job_variables(job))
+        seen.append({name: drop_arguments(value) for name, value in scenario.job_variables(job).items()})
         if topic.endswith("!"):
             scenario.do(scenario.engine.throw_error, job.key, "E1", "Declined", typed(variables))
         else:

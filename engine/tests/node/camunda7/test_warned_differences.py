@@ -33,7 +33,6 @@ def set_and_show(value):
 
 TWICE = tag("multiInstanceLoopCharacteristics", tag("loopCardinality", "2"), isSequential="true")
 COUNT = listener("start", "execution.setVariableLocal('n', execution.hasVariable('n') ? 2 : 1)")
-LONGS = parameters({"ids": tag("c:list", tag("c:value", "${7}"))})
 # The model, the tasks to complete, the result here, and that in Camunda 7.
 CASES = {
     ParallelPaths.LOCAL_VARIABLES: (
@@ -61,12 +60,6 @@ CASES = {
         "a",
         (["is 1"], "base"),
         (["is 2"], "base"),
-    ),
-    Variables.PLAIN_COLLECTION: (
-        line(user("a", LONGS, name="is ${ids.contains(7)}")),
-        "",
-        (["is false"], "base"),
-        (["is true"], "base"),
     ),
     Expressions.TYPED_VALUE_AS_TEXT: (
         line(user("a", name="${execution.getVariableTyped('v').toString().contains('base') ? 'shown' : 'hidden'}")),

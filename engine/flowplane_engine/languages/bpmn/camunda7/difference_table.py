@@ -182,13 +182,6 @@ class Variables(Difference):
         place="a sequential activity with an element variable",
         warning="reads its collection once. Camunda 7 reads it for each item, which matters if it changes meanwhile",
     )
-    PLAIN_COLLECTION = Warned(
-        "A `camunda:list` or a `camunda:map` is plain JSON.",
-        "A Date in it is a text, and a small Long is an Integer. The variable's type does not name its items' class.",
-        place="an element that puts the result of an expression into one",
-        warning="puts computed values into {name}, where a Date becomes a text and a small Long an Integer, "
-        "unlike in Camunda 7",
-    )
     LOCAL_INPUT = Warned(
         "A local `in` with an expression sees all variables,",
         "and not only the local ones.",
@@ -394,13 +387,6 @@ class Expressions(Difference):
 class Decisions(Difference):
     """Decisions."""
 
-    PLAIN_RESULT = Warned(
-        "A task's list or map of results is plain JSON.",
-        "A Date in it is a text, and a small Long is an Integer. `singleEntry` keeps the type.",
-        place="a decision with an output of the type `date` or `long`",
-        warning="has the {type} output {name}, which becomes {stored} in a task's list or map of results, "
-        "unlike in Camunda 7. Only singleEntry keeps its type",
-    )
     UNTYPED_OUTPUT = Warned(
         "An output in FEEL without a type gets the type that fits its value.",
         "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration or a day is a text.",

@@ -90,10 +90,7 @@ def describe_stored_values(settings: Settings, expressions: list[JuelExpression]
     values: list[Value | str] = [it.source for it in (*settings.passed, *settings.returned)]
     if settings.result_name:
         values.append(settings.expression)
-    for name, value in (*settings.inputs, *settings.outputs):
-        values.append(value)
-        if isinstance(value, list | tuple) and _has_typed_item(value):
-            yield Variables.PLAIN_COLLECTION.describe(name=repr(shorten(name)))
+    values += [value for _, value in (*settings.inputs, *settings.outputs)]
     stored = [it.tree for it in values if isinstance(it, JuelExpression)]
     for node in _walk(expressions):
         if node.kind is Kind.METHOD and node.value in ("setVariable", "setVariableLocal"):
@@ -109,16 +106,6 @@ def _list_written(node: Node) -> tuple[Node, ...]:
     """Return the parts that a node turns into texts."""
     is_text_method = node.kind is Kind.METHOD and node.value in ("concat", "toString")
     return node.parts if is_text_method or node.kind is Kind.TEMPLATE else ()
-
-
-def _has_typed_item(value: Value) -> bool:
-    if isinstance(value, list):
-        return any(map(_has_typed_item, value))
-    if isinstance(value, tuple):
-        return any(_has_typed_item(item) for _, item in value)
-    if value is None or value.tree.kind is Kind.TEMPLATE:
-        return False
-    return value.tree.kind is not Kind.LITERAL or not isinstance(value.tree.value, str | bool | None)
 
 
 def _reads_execution_id(node: Node) -> bool:
