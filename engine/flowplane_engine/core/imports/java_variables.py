@@ -7,6 +7,7 @@ is sorted, since a commit would otherwise find its instance changed each time.
 
 from __future__ import annotations
 
+import re
 import struct
 from base64 import b64decode
 from contextlib import suppress
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 _JAVA_FORMAT: Final = "application/x-java-serialized-object"
 _JSON_FORMAT: Final = "application/json"
 _KEY_TYPES: Final = ("String", "Short", "Integer", "Long")
+_OWN_CLASS: Final = re.compile(r"(?:^|[<,])(?:\[+L)?(?!java\.)[\w$]+\.")
 _ADVICE: Final = "Store it as JSON in the source, or leave the instance there."
 # The importer lets the source read only collections of Java's own classes.
 _NOT_SHOWN: Final = object()
@@ -127,11 +129,16 @@ def _convert_variable(variable: Variable, data_format: str, room: _Room) -> None
 
 
 def list_changes(variable: Variable) -> Iterator[str]:
-    """Yield a warning for each thing that a worker may notice of a variable's conversion. No expression does."""
+    """Yield a warning for each thing that a worker may notice of a conversion, and for an application's own class."""
+    subject = f"The Java object {variable.name!r}"
+    classes = str((variable.value_info or {}).get("objectTypeName") or "")
+    if _OWN_CLASS.search(classes):
+        yield (
+            f"{subject} has a class of your own, which a cluster reads as a map. Its JSON does not tell a Long from an "
+            "Integer, or a Date from a number, so check each expression that calls `contains` or `equals` with a field."
+        )
     if variable.deserialized is None:
         return
-    subject = f"The Java object {variable.name!r}"
-    classes = (variable.value_info or {}).get("objectTypeName", "")
     yield f"{subject} becomes JSON."
     if "{" in classes:
         yield f"{subject} mixes classes. Expressions keep them, but a worker may get plain numbers and texts instead."

@@ -333,7 +333,8 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "so an unknown property is null, and its text is that of a map.",
+        "so an unknown property is null, and its text is that of a map. Its fields have the classes that their JSON "
+        "suggests, such as Integer for a small Long. An import names each such variable.",
         reason=_DEPENDS_ON_VALUES,
     )
     INNER_COLLECTIONS = Unwarned(
