@@ -373,3 +373,16 @@ def test_the_owner_decides_in_the_console(alice, browser, corp, entry, action, k
     assert ("Account confirmed." if keeps_account else "Account replaced.") in shown
     assert "Unconfirmed account" not in shown
     assert (member().user_id == former.user_id) is keeps_account
+
+
+def test_without_a_company_address_the_review_offers_a_removal_instead_of_a_replacement(alice, browser, entry):
+    upgrade()
+    ada = member()
+    ScimUser.objects.all().delete()
+    Domain.objects.all().delete()
+
+    page = browser(alice).get(f"/members/{ada.pk}/account")
+
+    assert "replace-account" not in page.text
+    assert f'href="/members/{ada.pk}/remove' in page.text
+    assert "invite them at their company address" in text_of(page)
