@@ -225,3 +225,13 @@ def test_the_leavers_second_factor_stops_neither_company_sign_in_nor_a_new_accou
     holder = reset_and_sign_in(ask_for_reset(address), address)
     assert get_members(holder, acorn).status_code == 200
     assert not Authenticator.objects.filter(user__email=address).exists()
+
+
+def test_a_member_whose_address_the_leaver_has_removed_is_sent_to_the_owner(marked):
+    make_private_address_primary().user.emailaddress_set.filter(email=ADA).delete()
+
+    accounts_reset_by(ADA)
+
+    (mail,) = [it for it in deliver_all() if it.subject == "There is no account with this address"]
+    assert mail.to == [ADA]
+    assert "ask your organization’s owner" in mail.body
