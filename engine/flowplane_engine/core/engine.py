@@ -95,7 +95,7 @@ from flowplane_engine.core.waits.timers import find_waiting_timer
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.generated_forms import type_submission
 from flowplane_engine.languages.bpmn.graph import Process
-from flowplane_engine.languages.dmn.camunda7_values import read_dates
+from flowplane_engine.languages.dmn.camunda7_values import read_dates, select_typed
 from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
@@ -636,7 +636,7 @@ class Engine:
         zone = select_zone(decision, self.state.controls.time_zone)
         given = read_dates(decode_json(variables), types or {}, zone, has_opaque=decision.file.is_camunda7)
         context = Context(given, self.state.now, self.state.cluster_variables.platform, zone)
-        evaluation = evaluate(decision, context, types)
+        evaluation = evaluate(decision, context, select_typed(variables, types or {}))
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------

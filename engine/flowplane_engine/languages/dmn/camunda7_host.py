@@ -32,14 +32,15 @@ class DecisionHost:
     """A `Host` that has variables, but no execution.
 
     Attributes:
-        caller: the host of a business rule task of Camunda 7. Without one, `given` and `types` have the variables.
+        caller: the host of a business rule task of Camunda 7. Without one, `given` has the variables.
+        typed: those of them that have a type of Camunda 7, as they were before FEEL got them.
         added: the outputs and the input variable, which hide variables.
     """
 
     context: Context
     caller: Host | None
     given: Mapping[str, Any]
-    types: Mapping[str, str]
+    typed: Mapping[str, Stored]
     added: Mapping[str, Supplier]
 
     def add(self, values: Mapping[str, Supplier]) -> DecisionHost:
@@ -54,7 +55,9 @@ class DecisionHost:
             return store(self.added[name](), self.context)
         if self.caller is not None:
             return self.caller.get_variable(name, is_local=False)
-        return Stored(encode_json(self.given[name]), self.types.get(name, "")) if name in self.given else None
+        if name in self.typed:
+            return self.typed[name]
+        return Stored(encode_json(self.given[name])) if name in self.given else None
 
     def _refuse(self, *_: object, **__: object) -> NoReturn:
         raise EvaluationError(NO_EXECUTION)

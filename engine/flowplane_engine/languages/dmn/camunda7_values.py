@@ -22,6 +22,7 @@ from flowplane_engine.languages.juel.moments import read_iso
 from flowplane_engine.languages.juel.object_types import CLASSES, ObjectType, read_object_type
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.local_times import to_local
+from flowplane_engine.languages.variable_json import split
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,6 +55,13 @@ def read_dates(
         if name in values:
             values[name] = _apply_type(values[name], stored_type, zone, has_opaque)
     return values
+
+
+def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored]:
+    """Return the variables that have a type, for JUEL in a decision."""
+    if not types:
+        return {}
+    return {name: Stored(bytes(json), types[name]) for name, json in split(variables).items() if name in types}
 
 
 def read_stored(stored: Stored, zone: str, *, has_opaque: bool) -> Any:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from flowplane_engine.languages.dmn.model import Decision
+    from flowplane_engine.languages.juel import Stored
 
 
 def select_zone(decision: Decision, zone: str) -> str:
@@ -28,17 +29,17 @@ def select_zone(decision: Decision, zone: str) -> str:
     return zone if decision.file.is_camunda7 else ""
 
 
-def evaluate(decision: Decision, context: Context, types: Mapping[str, str] | None = None) -> Evaluation:
+def evaluate(decision: Decision, context: Context, typed_variables: Mapping[str, Stored] | None = None) -> Evaluation:
     """Evaluate a decision within the context's budget. The context's variables stay as they are.
 
-    `types` has Camunda 7's types of the variables, unless the context has a host that knows them.
+    `typed_variables` are those with a type of Camunda 7, unless the context has a host that knows them.
     """
     given, evaluated = context.variables, dict[Any, EvaluatedDecision]()
     # In Camunda 7, a decision sees the outputs of all that were evaluated before it.
     outputs: dict[str, Any] = {}
     # JUEL in a decision reads those too, and has no execution.
     host = context.host
-    typed = DecisionHost(context, host, given, types or {}, {})
+    typed = DecisionHost(context, host, given, typed_variables or {}, {})
     zone = context.clock_zone = select_zone(decision, context.zone)
     try:
         for current in list_in_order(decision):

@@ -125,12 +125,14 @@ class Compiler:
 
             return read_variable
 
+        is_in_filter = any("item" in names for names in self._defined)
+
         def find_variable(frame: Frame) -> Any:
             value = _look_up(frame, name)
             if value is not _NOTHING:
                 return value
             # In a filter, the name may be a property of the item.
-            if _look_up(frame, "item") is OPAQUE:
+            if is_in_filter and _look_up(frame, "item") is OPAQUE:
                 refuse_opaque(f"the item with {name!r}")
             return frame.context.null(f"there is no variable {name!r}")
 

@@ -73,8 +73,8 @@ def _infer_members(collections: list[Any], context: Context, depth: int) -> dict
     for key, items in by_key.items():
         if all(type(it) is int for it in items):
             continue
-        # Only a whole number becomes a Long, and clients get no members. So a column can mix Longs and fractions.
-        if {name_type(it) for it in items if it is not None} - {"Double"} == {"Long"}:
+        # Only a whole number becomes a Long, and clients get no members. So a column can mix Longs with these.
+        if {name_type(it) for it in items if it is not None} - {"Double", "String", "Boolean"} == {"Long"}:
             members[key] = ObjectType(CLASSES["Long"])
             continue
         found = _infer(items, context, depth)

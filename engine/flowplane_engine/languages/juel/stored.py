@@ -190,11 +190,12 @@ def store_map(entries: dict[str, Stored], stored_type: str, context: Context) ->
 
 
 def _load_item(item: Stored) -> Any:
+    """Return a value whose class describes the item."""
     try:
         return load(item)
-    except ValueError:
-        # Another interface has stored a value that does not fit the variable's type.
-        return load(Stored(item.json))
+    except ValueError, OverflowError, RecursionError:
+        # No expression can read this item either, so any class will do.
+        return ""
 
 
 def _is_evident(item: Stored) -> bool:

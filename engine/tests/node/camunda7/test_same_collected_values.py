@@ -52,11 +52,12 @@ def test_a_decisions_result_has_the_class_of_its_output(api, name, shape, type_r
     assert read(api, name, task, condition.replace("value", SHAPES[shape])) == "true"
 
 
-def test_many_rows_can_mix_whole_numbers_and_fractions(api, name):
-    rules = [[f'"row {number}"', "2.5" if number % 2 else "7"] for number in range(200)]
+@pytest.mark.parametrize("other", ["2.5", '"none"', "true"])
+def test_many_rows_can_mix_whole_numbers_and_other_values(api, name, other):
+    rules = [[f'"row {number}"', other if number % 2 else "7"] for number in range(200)]
     task = decide(api, name, "resultList", {"label": "string", "out": ""}, rules)
 
-    assert read(api, name, task, "longs.contains(result[198].out) and result[199].out == 2.5") == "true"
+    assert read(api, name, task, f"longs.contains(result[198].out) and result[199].out == {other}") == "true"
 
 
 @pytest.mark.parametrize(
@@ -91,3 +92,13 @@ def test_a_java_worker_can_read_the_type_of_a_list_with_its_own_class(ours, name
     instance = ours.start(name, variables=GIVEN | {"customer": customer})
 
     assert "Customer<" not in str(ours.variables(instance)["result"]["valueInfo"])
+
+
+def test_a_list_can_hold_an_item_that_no_expression_can_read(ours, name):
+    huge = typed("Object", '{"size":1e999}', objectTypeName="java.util.HashMap", **AS_JSON)
+    file = line(give(make_list("id", "huge")), node("userTask", "shown"))
+    ours.deploy(file.replace(b'id="process"', f'id="{name}"'.encode()))
+
+    instance = ours.start(name, variables=GIVEN | {"huge": huge})
+
+    assert len(ours.get("task", processInstanceId=instance)) == 1

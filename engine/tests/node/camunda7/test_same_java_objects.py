@@ -109,6 +109,23 @@ def test_a_set_stays_one_in_the_output_of_a_required_decision(api, ours, name):
     assert_refused_or(None, found["value"], api, ours)
 
 
+@pytest.mark.parametrize(
+    "condition",
+    ["!empty tags", "tags.contains('a')", "byName.x.size() == 1", "groups[0].size() == 1", f"id.toString() == '{ID}'"],
+)
+def test_juel_looks_inside_when_a_client_evaluates_the_decision(ours, name, condition):
+    """Camunda 7 fails this request, and gives these results only to a business rule task."""
+    ours.deploy(decisions(literal(name, "result", f"${{{condition}}}", expressionLanguage="juel")), "rules.dmn")
+
+    (row,) = ours.post(f"decision-definition/key/{name}/evaluate", variables=GIVEN)
+
+    assert row["result"]["value"] is True
+
+
+def test_a_variable_named_item_is_not_the_item_of_a_filter(api):
+    assert evaluate(api, {"item": WITHOUT_TYPE["uuid"]}, "some number in [1] satisfies number = missing") is False
+
+
 @pytest.mark.parametrize("class_name", LISTS)
 def test_any_list_has_its_items(api, class_name):
     assert evaluate(api, {"x": java(f"java.util.{class_name}", '["a"]')}, 'list contains(x, "a")') is True
