@@ -2,7 +2,7 @@
 // Each is still an array or an object, so `list[0]` and `map.key` work, and so does JSON.stringify.
 import { inspect } from "node:util";
 import { JavaClass, STRING } from "./classes.mjs";
-import { INTEGER, LONG, makeNumber, nameNumberClass, toJava, toPlain } from "./numbers.mjs";
+import { INTEGER, LONG, makeNumber, nameNumberClass, toJava, toPlain, writeAsJava } from "./numbers.mjs";
 import { adaptArrays } from "./operators.mjs";
 import { Unsupported } from "./unsupported.mjs";
 import { nameSingleClass, opaqueValues } from "./values.mjs";
@@ -73,7 +73,7 @@ class JavaCollection extends PlainArray {
   containsAll(items) { return items.every((item) => findItem(this, item) >= 0); }
   equals(other) { return areEqual(this, other); }
   toArray() { return PlainArray.from(this); }
-  toString() { return `[${this.map(String).join(", ")}]`; }
+  toString() { return `[${this.map(writeAsJava).join(", ")}]`; }
   clear() { this.length = 0; }
   removeAll(items) { return this.removeIf((item) => items.some((each) => areEqual(each, item))); }
   retainAll(items) { return this.removeIf((item) => !items.some((each) => areEqual(each, item))); }
@@ -215,7 +215,7 @@ export class MapEntry {
   getValue() { return this.value; }
   setValue(value) { return JavaMap.prototype.put.call(this.#map, this.#key, value); }
   toJSON() { return { [this.key]: this.value }; }
-  toString() { return `${this.key}=${this.value}`; }
+  toString() { return `${this.key}=${writeAsJava(this.value)}`; }
 }
 
 function listValues(map) {
@@ -240,7 +240,7 @@ export class JavaMap {
   entrySet() { return copyView(JavaSet, listMapEntries(this)); }
   forEach(visit) { for (const { key, value } of listMapEntries(this)) visit(key, value); }
   clear() { contents.get(this).entries.clear(); }
-  toString() { return `{${listEntries(this).map(([key, value]) => `${key}=${value}`).join(", ")}}`; }
+  toString() { return `{${listEntries(this).map(([key, value]) => `${key}=${writeAsJava(value)}`).join(", ")}}`; }
   toJSON() { return Object.fromEntries(listEntries(this)); }
   [inspect.custom]() { return Object.fromEntries(listEntries(this)); }
 

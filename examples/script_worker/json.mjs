@@ -2,9 +2,10 @@
 import { types } from "node:util";
 import { ANY, DATE, JavaClass, STRING } from "./classes.mjs";
 import { declaredClasses, JavaList, JavaMap, JavaSet, listEntries, makeMap, readKeyClass } from "./collections.mjs";
-import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, nameNumberClass, SHORT, toPlain } from "./numbers.mjs";
+import { makeDate } from "./dates.mjs";
+import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, nameNumberClass, SHORT, toPlain, writeAsJava } from "./numbers.mjs";
 import { Unsupported } from "./unsupported.mjs";
-import { makeDate, makeOpaque, MISSING_CLASSES, nameSingleClass, opaqueValues } from "./values.mjs";
+import { makeOpaque, MISSING_CLASSES, nameSingleClass, opaqueValues } from "./values.mjs";
 
 // The classes by which an expression reads an item. Any other, such as an application's enum, leaves that to the JSON.
 const KNOWN = /^(\[|java\.lang\.(String|Boolean|Short|Integer|Long|Float|Double)$|java\.util\.(Date|UUID|.*(List|Set|Map))$|java\.(math|time)\.)/;
@@ -64,8 +65,7 @@ export function writeJson(value) {
   if (nameNumberClass(value)) {
     const number = toPlain(value);
     if (!(Math.abs(number) <= Number.MAX_SAFE_INTEGER)) throw new Unsupported(`The number ${number} is not exact in JavaScript.`);
-    const isFraction = [DOUBLE, FLOAT].includes(nameNumberClass(value));
-    return isFraction && Number.isInteger(number) ? `${Object.is(number, -0) ? "-" : ""}${number}.0` : String(number);
+    return writeAsJava(value);
   }
   if (typeof value === "function" || types.isMap(value) || types.isSet(value) || types.isPromise(value)) {
     throw new TypeError("A variable cannot hold a function, a Map, a Set or a Promise.");

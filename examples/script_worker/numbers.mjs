@@ -46,6 +46,24 @@ export function toDouble(result) {
   return typeof result === "number" ? makeNumber(result, DOUBLE) : result;
 }
 
+// Returns the fewest digits that tell a Float from its neighbours.
+function shortenFloat(number) {
+  let digits = 1;
+  while (digits < 9 && Math.fround(number.toPrecision(digits)) !== number) digits++;
+  return Number(number.toPrecision(digits));
+}
+
+// Returns the text that Java writes for a value. Its fractions always have a point, and an exponent from 10^7 on.
+export function writeAsJava(value) {
+  const className = nameNumberClass(value);
+  if (![DOUBLE, FLOAT].includes(className) || !Number.isFinite(toPlain(value))) return String(value);
+  const number = className === FLOAT ? shortenFloat(toPlain(value)) : toPlain(value);
+  if (number === 0) return Object.is(toPlain(value), -0) ? "-0.0" : "0.0";
+  const isPlain = Math.abs(number) >= 1e-3 && Math.abs(number) < 1e7;
+  const [digits, exponent] = (isPlain ? String(number) : number.toExponential()).split("e");
+  return `${digits}${digits.includes(".") ? "" : ".0"}${isPlain ? "" : `E${Number(exponent)}`}`;
+}
+
 // Gives the result of a calculation its class.
 export function classify(result, ...operands) {
   const isDouble = (each) => types.isDate(each) || [LONG, DOUBLE, FLOAT].includes(nameNumberClass(each));

@@ -1,6 +1,14 @@
 // JavaScript's operators and functions for numbers that have a class of Java.
 import { classify, toDouble, toPlain } from "./numbers.mjs";
 import { OPERATORS, rewrite } from "./rewriting.mjs";
+import { checkCaught } from "./unsupported.mjs";
+
+// The worker makes a script's variables and some of its errors, and has other classes of these names than the script.
+const OWN_CLASSES = new Map([Object, Array, Date, Error, RangeError, SyntaxError, TypeError].map((type) => [type.name, type]));
+
+function isInstance(value, type) {
+  return value instanceof type || (OWN_CLASSES.has(type.name) && value instanceof OWN_CLASSES.get(type.name));
+}
 
 const BINARY = {
   "+": (left, right) => left + right,
@@ -13,6 +21,7 @@ const BINARY = {
   "!=": (left, right) => left != right,
   "===": (left, right) => left === right,
   "!==": (left, right) => left !== right,
+  instanceof: isInstance,
 };
 
 function apply(operator, left, right) {
@@ -44,6 +53,7 @@ class Reference {
 
 const operators = {
   apply,
+  checkCaught,
   toDouble,
   toPlain,
   // The left side of the `&&` or `||` that was tested last.
@@ -102,9 +112,9 @@ export function addOperators(context) {
   adapt(context.Map.prototype, "delete get has set", callWithPlainKey);
   const calculate = (original, _, values) => classify(original(...values), ...values);
   adapt(context, "Number", calculate);
-  adapt(context.Math, "abs max min", calculate);
+  adapt(context.Math, "abs max min sign", calculate);
   const giveDouble = (original, receiver, values) => toDouble(original.apply(receiver, values));
-  adapt(context.Math, "acos asin atan atan2 cbrt cos exp hypot log log10 log2 pow sign sin sqrt tan trunc", giveDouble);
+  adapt(context.Math, "acos asin atan atan2 cbrt cos exp hypot log log10 log2 pow sin sqrt tan trunc", giveDouble);
   adapt(context.Date, "parse UTC", giveDouble);
   const getters = Object.getOwnPropertyNames(context.Date.prototype).filter((name) => name.startsWith("get"));
   adapt(context.Date.prototype, getters.join(" "), giveDouble);

@@ -5,7 +5,7 @@ import { parse } from "acorn";
 export const OPERATORS = "__operators";
 
 const ARITHMETIC = ["+", "-", "*", "/", "%", "**"];
-const EQUALITY = ["==", "!=", "===", "!=="];
+const COMPARISONS = ["==", "!=", "===", "!==", "instanceof"];
 // The part of each node of which only the value counts.
 const TESTS = {
   IfStatement: "test",
@@ -62,7 +62,7 @@ class Rewriter {
   }
 
   BinaryExpression({ operator, left, right }) {
-    if (![...ARITHMETIC, ...EQUALITY].includes(operator)) return null;
+    if (![...ARITHMETIC, ...COMPARISONS].includes(operator)) return null;
     return call("apply", `"${operator}"`, this.write(left), this.write(right));
   }
 
@@ -103,6 +103,11 @@ class Rewriter {
   }
 
   NewExpression(node) { return this.CallExpression(node); }
+
+  TryStatement({ block, handler, finalizer }) {
+    const checked = `try ${this.write(block)} catch (__error) { throw${call("checkCaught", "__error")}; }`;
+    return `try { ${checked} } ${handler ? this.write(handler) : ""}${finalizer ? ` finally ${this.write(finalizer)}` : ""}`;
+  }
 }
 
 export function rewrite(script) {

@@ -18,6 +18,8 @@ export class BpmnError extends Error {
 export const LANGUAGES = ["javascript", "js", "ecmascript", "graal.js", "nashorn"];
 export const CLASSES = { ...COLLECTION_CLASSES };
 for (const product of ["camunda", "operaton", "cibseven"]) CLASSES[`org.${product}.bpm.engine.delegate.BpmnError`] = BpmnError;
+// The names with which a class can begin in GraalJS.
+const PACKAGES = ["com", "edu", "java", "javafx", "javax", "org", "Packages"];
 
 // Nashorn, which Camunda 7 had before 7.16, gives these methods of Java to every string.
 const STRING_METHODS = new vm.Script(`
@@ -84,9 +86,8 @@ export function runScript(task, variables, timeout) {
     print: console.log,
     console,
     Java: { type: findClass },
-    java: makePackage("java"),
-    org: makePackage("org"),
   });
+  for (const name of PACKAGES) context[name] = makePackage(name);
   // As in Camunda 7, an assignment changes only the script's own name, and not the process variable.
   // And that name keeps its value after `execution.setVariable`.
   const assigned = new Map();

@@ -1,7 +1,7 @@
 // The single values of Java in a script, and their classes.
 import { types } from "node:util";
 import { DATE, STRING } from "./classes.mjs";
-import { LONG, makeNumber, nameNumberClass } from "./numbers.mjs";
+import { nameNumberClass } from "./numbers.mjs";
 import { Unsupported } from "./unsupported.mjs";
 
 // The classes that expressions know and this worker lacks.
@@ -23,11 +23,6 @@ export function makeOpaque(className, json) {
   });
   opaqueValues.set(value, { className, json });
   return value;
-}
-
-export function makeDate(time) {
-  // Java's own method gives a Long.
-  return Object.defineProperty(new Date(time), "getTime", { value() { return makeNumber(Number(this), LONG); } });
 }
 
 // Returns "" for null and for a collection.

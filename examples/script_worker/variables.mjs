@@ -2,14 +2,20 @@
 import { types } from "node:util";
 import { Variables } from "camunda-external-task-client-js";
 import { readClass } from "./classes.mjs";
-import { JavaList } from "./collections.mjs";
+import { JavaList, JavaMap } from "./collections.mjs";
+import { makeDate } from "./dates.mjs";
 import { inferClass, readJson, writeJson } from "./json.mjs";
-import { makeNumber, nameNumberClass, toJava, toPlain } from "./numbers.mjs";
+import { FLOAT, INTEGER, LONG, makeNumber, nameNumberClass, toJava, toPlain } from "./numbers.mjs";
 import { Unsupported } from "./unsupported.mjs";
-import { makeDate } from "./values.mjs";
 
 // A type has at most 1,000 characters, with its prefix "Object:".
 const MAX_CLASS_LENGTH = 993;
+
+// GraalJS chooses among Spin's methods by a number's value. For a fraction, it takes the one for a Float.
+function toSpinNumber(number) {
+  if (!Number.isInteger(number)) return makeNumber(Math.fround(number), FLOAT);
+  return number === (number | 0) ? makeNumber(number | 0, INTEGER) : makeNumber(number, LONG);
+}
 
 // The common methods of Spin, in which Camunda 7 gives a Json variable to a script.
 export class JsonNode {
@@ -22,17 +28,29 @@ export class JsonNode {
     return this.#value;
   }
 
+  static #convert(value) {
+    // A node that becomes a property stays the same node, so a later change of it shows there.
+    if (value instanceof JsonNode) return value.#value;
+    return typeof value === "number" ? toSpinNumber(value) : readJson(writeJson(value));
+  }
+
   prop(name, ...values) {
     if (values.length) {
-      this.#value[name] = readJson(writeJson(toPlain(values[0])));
+      if (!(this.#value instanceof JavaMap)) throw new TypeError("The JSON value is not an object.");
+      // An assignment would turn a Float into a Double.
+      JavaMap.prototype.putAll.call(this.#value, { [name]: JsonNode.#convert(toPlain(values[0])) });
       return this;
     }
     if (!this.hasProp(name)) throw new TypeError(`The JSON value has no property ${name}.`);
     return new JsonNode(this.#value[name]);
   }
 
+  elements() {
+    if (!this.isArray()) throw new TypeError("The JSON value is not an array.");
+    return JavaList.from(this.#value, (item) => new JsonNode(item));
+  }
+
   hasProp(name) { return Object.hasOwn(this.#value ?? {}, name); }
-  elements() { return JavaList.from(this.#value, (item) => new JsonNode(item)); }
   isArray() { return Array.isArray(this.#value); }
   isNull() { return this.#value === null; }
   value() { return this.#value; }
@@ -48,11 +66,19 @@ function describe(value) {
   return `${writeJson(value)} ${inferClass(value)}`;
 }
 
+// Camunda 7 stores a Date or Json as it is when it is set, and an Object as it is at the end.
+function capture(value) {
+  if (types.isDate(value)) return new Date(value);
+  return value instanceof JsonNode ? new JsonNode(readJson(String(value))) : value;
+}
+
 export class TaskVariables {
   #fetched;
   // A script can change a list or an object in place, so each is kept with what it was when it was read.
   #readValues = new Map();
   #setValues = new Map();
+  // What will be stored for each of those.
+  #storedValues = new Map();
 
   constructor(fetched) {
     this.#fetched = new Map(Object.entries(fetched));
@@ -61,7 +87,11 @@ export class TaskVariables {
 
   has(name) { return this.#setValues.has(name) || this.#fetched.has(name); }
   get(name) { return this.#setValues.has(name) ? this.#setValues.get(name) : this.getFetched(name); }
-  set(name, value) { this.#setValues.set(name, toJava(value)); }
+
+  set(name, value) {
+    this.#setValues.set(name, toJava(value));
+    this.#storedValues.set(name, capture(toJava(value)));
+  }
 
   getFetched(name) {
     if (!this.#fetched.has(name)) return null;
@@ -77,14 +107,17 @@ export class TaskVariables {
       throw new Unsupported(`A cluster cannot remove the variable ${name}. Let the script set it to null.`);
     }
     this.#setValues.delete(name);
+    this.#storedValues.delete(name);
   }
 
   listChanges() {
     const changes = new Variables();
     for (const [name, { value, state }] of this.#readValues) {
+      // Camunda 7 notices such a change only in an Object, and not in a Date or in Json.
+      if (this.#fetched.get(name).type !== "Object") continue;
       if (!this.#setValues.has(name) && describe(value) !== state) this.#write(changes, name, value);
     }
-    for (const [name, value] of this.#setValues) this.#write(changes, name, value);
+    for (const [name, value] of this.#storedValues) this.#write(changes, name, value);
     return changes;
   }
 

@@ -26,7 +26,7 @@ from tests.node.camunda7.client import (
 )
 from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
-from tests.servers.camunda7 import running_camunda7
+from tests.servers.camunda7 import TIME_ZONE, running_camunda7
 from tests.servers.java_values import deserialize, serialize_all
 from tests.testing.script_classes import JAVA_OBJECTS, SINGLE_VALUES, STORED_CLASSES, TYPED_RESULTS
 
@@ -71,7 +71,7 @@ def theirs():
 
 @pytest.fixture(scope="module")
 def api(flowplane_url, folder):
-    environment = PATH | {"ZEEBE_REST_ADDRESS": flowplane_url}
+    environment = PATH | {"ZEEBE_REST_ADDRESS": flowplane_url, "TZ": TIME_ZONE}
     with (
         Api(flowplane_url.rpartition(":")[2], retries=True) as api,
         subprocess.Popen(["node", "worker.mjs"], cwd=folder, env=environment) as worker,
@@ -108,7 +108,7 @@ def test_a_script_reads_and_writes_typed_variables(api):
         execution.setVariable("later", new Date(day.getTime() + 1000));
         execution.setVariable("list", [never, execution.getVariable("missing")]);
         names.push("c");
-        tree.prop("b", tree.prop("a").elements()[1].numberValue());
+        execution.setVariable("tree", tree.prop("b", tree.prop("a").elements()[1].numberValue()));
         execution.getProcessBusinessKey() + S('{"x": "!"}').prop("x").stringValue();
     """
     expected = {
@@ -144,6 +144,11 @@ def test_a_script_throws_a_bpmn_error(api):
         ('try { execution.removeVariable("usual") } catch (error) {}', "cannot remove the variable usual"),
         ("try { new java.util.Date() } catch (error) {}", "no class java.util.Date"),
         ("try { huge } catch (error) {}", "not exact"),
+        ("try { day.before(day) } catch (error) {}", "lacks: day.before"),
+        ("try { names.stream() } catch {} finally {}", "lacks: names.stream"),
+        ("try { com.example.Prices.find() } catch (error) {}", "no class com.example"),
+        ("day.toLocaleString()", "Use toISOString"),
+        ("tree.elements()", "not an array"),
         (
             'try { execution.tenantId } catch (error) { throw new org.camunda.bpm.engine.delegate.BpmnError("NO") }',
             "no execution.tenantId",
@@ -171,6 +176,15 @@ SAME_SCRIPTS = [
     'execution.setVariable("names", "none"); names.add("c"); return [names, execution.getVariable("names")]',
     'try { JSON.parse("{") } catch (error) { return ["caught"] }',
     'return [order.get("role"), order.get("other"), order.get("toString"), order.get("items").get(0).get("id")]',
+    'day.setDate(1); tree.prop("b", 1); return [day.getTime(), tree]',
+    'execution.setVariable("due", day); return ["" + day, day.setMonth(5) == null, `${day}`]',
+    'execution.setVariable("copy", tree); tree.prop("b", 1); return [execution.getVariable("copy")]',
+    "return [day instanceof Date, names instanceof Array, order instanceof Object, large instanceof Object]",
+    "try { nothing.count++ } catch (error) { return [error instanceof TypeError, error instanceof RangeError] }",
+    "var all = []; try { all.push(1); throw 2 } catch (it) { all.push(it) } finally { all.push(3) } return all",
+    'return [S("{}").prop("a", day.getTime()).prop("b", 0.1 + 0.2).prop("c", real).prop("d", 1e-7)]',
+    'var inner = S("{}"), outer = S("{}").prop("inner", inner); inner.prop("a", 12345678.5); return [outer]',
+    'names.add(real); names.add(real * 1e7); order.put("share", real); return [names.toString(), order.toString()]',
     'return [order["role"], order.role, names[1], names.length]',
     'return [order.size(), order.isEmpty(), order.containsKey("no"), order.containsValue("clerk"), order]',
     'return [order.getOrDefault("no", 1), order.getOrDefault("other", 1), order.keySet(), order.values().size()]',
