@@ -9,7 +9,7 @@ import time
 
 from embedded.environment import base_environment
 from embedded.processes import run, run_as_command
-from tools.bench.support.clones import fresh_clone
+from tools.bench.support.clones import choose_python, fresh_clone
 from tools.bench.support.parts import Parts
 from tools.bench.support.sizes import sized
 
@@ -40,8 +40,9 @@ def _time_demo(commit: str) -> float:
     with fresh_clone(commit) as clone:
         environment = base_environment() | {name: f"{clone.parent}/{name.lower()}" for name in EMPTY_FOLDERS}
         environment = {name: os.environ[name] for name in KEPT_SETTINGS if name in os.environ} | environment
+        command = ["make", "demo", "ONCE=1", f"PYTHON={choose_python(clone)}"]
         started = time.perf_counter()
-        output = run(["make", "demo", "ONCE=1"], purpose=f"The demo of {commit}", cwd=clone, env=environment)
+        output = run(command, purpose=f"The demo of {commit}", cwd=clone, env=environment)
         seconds = time.perf_counter() - started
     print(f"{output}\n{commit}: {seconds:.1f} s", file=sys.stderr)
     return seconds

@@ -17,6 +17,7 @@ from embedded.installing.compiled_engine import provide_compiled_engine
 from embedded.installing.engine import SOURCE
 from embedded.setup import CHECKOUT
 from tools.bench.figures import temporary_home
+from tools.bench.support.clones import choose_python
 
 # Flowplane 0.5.0, with the engine 1.9.0.
 LAST_RELEASE = "681bad5"
@@ -37,7 +38,12 @@ def build_release(commit: str, cache: Path) -> Path:
     archive = subprocess.check_output(["git", "archive", commit], cwd=CHECKOUT)
     with TemporaryDirectory() as folder:
         subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-        return Path(subprocess.check_output([sys.executable, "-c", _BUILD, cache], cwd=folder, text=True).strip())
+        python = choose_python(Path(folder))
+        if python != sys.executable:
+            # The build needs that commit's packages, and this environment has them only for its own Python.
+            subprocess.run(["make", "setup", f"PYTHON={python}"], cwd=folder, stdout=subprocess.DEVNULL, check=True)
+            python = f"{folder}/.venv/bin/python"
+        return Path(subprocess.check_output([python, "-c", _BUILD, cache], cwd=folder, text=True).strip())
 
 
 def run_beside_release(module: str, description: str, *fixed_options: str) -> int:

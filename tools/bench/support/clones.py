@@ -2,13 +2,33 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from embedded.errors import SetupError
 from embedded.processes import run
 from embedded.setup import CHECKOUT
+
+_OLDER_PYTHONS = ("python3.12", "python3.11")
+
+
+def choose_python(checkout: Path) -> str:
+    """Return a Python on which a commit runs. Raises `SetupError`."""
+    if '<3.13"' not in (checkout / "engine/pyproject.toml").read_text(encoding="utf-8"):
+        return sys.executable
+    for name, folder in product(_OLDER_PYTHONS, os.get_exec_path()):
+        path = shutil.which(name, path=folder)
+        # A version manager has a program for each name, which fails unless that version is chosen.
+        if path and subprocess.run([path, "--version"], cwd=checkout, capture_output=True, check=False).returncode == 0:
+            return path
+    raise SetupError(f"Flowplane 0.2.0 needs {' or '.join(_OLDER_PYTHONS)} on the PATH.")
 
 
 @contextmanager
