@@ -56,6 +56,20 @@ TASK_MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     </extensionElements></userTask>
   </process>
 </definitions>"""
+AGENT_MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
+  <message id="ask" name="ask"/>
+  <process id="chat" isExecutable="true">
+    <startEvent id="asked"><extensionElements>
+      <zeebe:properties><zeebe:property name="io.camunda.tool:name" value="chat"/></zeebe:properties>
+    </extensionElements><messageEventDefinition messageRef="ask"/></startEvent>
+    <sequenceFlow id="question" sourceRef="asked" targetRef="agent"/>
+    <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="agent"/>
+    <adHocSubProcess id="agent"><extensionElements><zeebe:taskDefinition type="chat"/>
+      <zeebe:ioMapping><zeebe:input source="=conversation" target="agentContext"/></zeebe:ioMapping>
+    </extensionElements><task id="tool"/></adHocSubProcess>
+  </process>
+</definitions>"""
 # What a monitor of the events order.placed, order.paid and order.shipped is compared with.
 ORDER_MODEL = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL">
   <process id="orders" name="Paid orders">
@@ -229,6 +243,11 @@ class ViewEngine:
         body = {"decisionDefinitionId": decision_id, "variables": GOLD | {"total": 300}}
         result = self.command("decision-definitions/evaluation", body)
         return {"decision_key": result["decisionDefinitionKey"], "result_key": result["decisionEvaluationKey"]}
+
+    def add_conversation(self):
+        """Deploy a process that is a tool. Start an instance whose agent has a conversation, and return its key."""
+        self.command("deployments", files={"resources": ("chat.bpmn", AGENT_MODEL)})
+        return self.start("chat", conversation={"format": "flowplane-1", "messages": [{"role": "user", "text": "Hi"}]})
 
     def add_export(self, kind="search"):
         body = {"kind": kind, "destination": self.destination if kind == "search" else {"url": self.webhook_url}}

@@ -54,7 +54,7 @@ CASES = [
     case("product", "product", "", "median # s", "# SQL statements", "p99 # ms", "control plane # MB"),
     case("product", "queue", "", "commit.* p50 #", row("'s job"), row(": procrastinate"), row("in one queue")),
     case("product", "releases", "", goals(10), row("order by gRPC")),
-    case("product", "view", "", goals(19)),
+    case("product", "view", "", goals(22)),
     case(
         "product",
         "workloads",

@@ -58,7 +58,8 @@ def test_redis_accepts_it(relay, home, tls):
 
 
 def test_mail_accepts_it(greet):
-    with EmailBackend("127.0.0.1", greet(b"220 Ready\r\n"), use_ssl=True) as backend:
+    port = greet(b"220 Ready\r\n")
+    with EmailBackend(alias="default", host="127.0.0.1", port=port, use_ssl=True) as backend:
         assert backend.connection
 
 

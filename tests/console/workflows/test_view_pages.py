@@ -166,7 +166,8 @@ def test_a_variable_is_changed_from_its_present_value(user, view, view_engine, p
     for value, sentence in (("o-2", "double quotes"), ("NaN", "as JSON"), ("0.12345678901234567891", "more digits")):
         response = user.post(url, {"name": "order", "value": value})
         assert (response.status_code, sentence in response.content.decode()) == (422, True)
-    assert "<code>false</code>" in repair(user, url, "has succeeded", name="order", value="false", scope_key=key)
+    page = repair(user, url, "has succeeded", name="order", value="false", scope_key=key)
+    assert '<code id="value-1">false</code>' in page
 
 
 def test_an_instance_is_moved_and_then_cancelled(user, view, view_engine, process):

@@ -103,6 +103,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.add_sender_key()
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
+    chat_key = view_engine.add_conversation()
     prepare_step(view_engine, "import/commit")
     assert view_engine.request("GET", "/engine-rest/user").status_code == 501
     wait_until(lambda: read(client, f"{view}/unsupported-calls")["items"])
@@ -128,6 +129,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
         needed = {"key": "1"} if path.endswith("/steps") else needs.get(path.rpartition("/")[2], {})
         if path.endswith(("/document", "/documents/content")):
             needed = {"id": scan["documentId"], "part": 0, "content_hash": scan["contentHash"]}
+        ids["instance_key"] = chat_key if path.endswith("/conversations") else key
         answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **needed)
         schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
         strict = to_strict_schema(schema | {"components": document["components"]})
