@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 import pytest
 import requests
 
+from common.linux import open_pidfd
 from embedded.http_client import wait_for
 from embedded.setup import VENV
 from examples.order_fulfilment.samples import make_order
@@ -91,7 +92,7 @@ class Worker:
 
 def kill_and_wait(pid):
     """A dying engine would reset the next connection before its handshake, and Python then leaks the socket."""
-    with suppress(ProcessLookupError), os.fdopen(os.pidfd_open(pid), "rb", buffering=0) as process:
+    with suppress(ProcessLookupError), os.fdopen(open_pidfd(pid), "rb", buffering=0) as process:
         os.kill(pid, signal.SIGKILL)
         select.select([process], [], [])
 

@@ -37,6 +37,13 @@ Size.objects.create(
     slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
 )
 """
+# A cluster that is older than the first look at its region's settings counts as not compared with them.
+_AWAIT_SETTINGS = """
+from embedded.http_client import wait_for
+from provisioning.models import Region
+unseen = Region.objects.filter(slug__in=regions, settings_changed_at=None)
+wait_for(lambda unseen=unseen: not unseen.exists(), seconds=180, what="The regions' settings")
+"""
 
 
 @dataclass(frozen=True)
@@ -144,4 +151,5 @@ def installation_for(pairs: Sequence[Pair]) -> Iterator[Installation]:
         for region in regions:
             StoreClient(BackupStore(**stores[region])).ensure_bucket()
         stack.manage("owner", "shell", "-c", f"regions = {regions!r}{_SET_UP}{LATER_RELEASES}")
+        stack.manage("owner", "shell", "-c", f"regions = {regions!r}{_AWAIT_SETTINGS}")
         yield Installation(stack, routes)
