@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
+
+from flowplane_engine.view.history.variable_writes import OTHER_POSITION
 
 if TYPE_CHECKING:
     import sqlite3
-
-_HAS_MOVED_ON: Final = "SELECT position FROM partitions WHERE id = ? AND position != ?"
 
 
 class VariableTypes:
@@ -23,7 +23,7 @@ class VariableTypes:
         query = "SELECT position, earlier_key FROM type_positions WHERE id = ?"
         stored: tuple[int, int] = self._execute(query, (partition,)).fetchone() or (0, 0)
         position, self._earlier_key = stored
-        if of_earlier_release := self._execute(_HAS_MOVED_ON, (partition, position)).fetchone():
+        if of_earlier_release := self._execute(OTHER_POSITION, (partition, position)).fetchone():
             self._earlier_key = last_key
             self.store_position(*of_earlier_release)
 

@@ -30,6 +30,8 @@ _LONG_BYTES: Final = len("[1000,1000000000]")
 # The instance that completes a sample is checked, so one that writes much is checked often.
 _SAMPLE_BYTES: Final = 100_003
 WRITE_BYTES: Final = f"{_ROW_BYTES} + coalesce(length(document), 0) + coalesce(length(long_values), 0)"
+# A partition is at another position than a table of notes only if an earlier release has written without them.
+OTHER_POSITION: Final = "SELECT position FROM partitions WHERE id = ? AND position != ?"
 _OWN: Final = "FROM variable_writes WHERE instance = ?1"
 _LATER: Final = f"{_OWN} AND number > (SELECT min(number) {_OWN})"
 _MARK: Final = "UPDATE variable_writes SET document = NULL, long_values = NULL WHERE instance = ?1 AND number ="
@@ -71,8 +73,7 @@ class VariableWrites:
         query = "SELECT position, number, gap_number, earlier_key FROM write_positions WHERE id = ?"
         stored: tuple[int, int, int, int] = self._execute(query, (partition,)).fetchone() or (0, 0, 0, 0)
         position, self._number, self._gap_number, self._earlier_key = stored
-        query = "SELECT position FROM partitions WHERE id = ? AND position != ?"
-        if of_earlier_release := self._execute(query, (partition, position)).fetchone():
+        if of_earlier_release := self._execute(OTHER_POSITION, (partition, position)).fetchone():
             self._earlier_key = order.last_key
             self.note_gap()
             self.store_position(*of_earlier_release)
