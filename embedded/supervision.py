@@ -76,7 +76,7 @@ def data_servers(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Pr
 def product(home: Home, ports: ServerPorts, *, checkout: Path = CHECKOUT) -> tuple[Program, ...]:
     """Return the four product processes, with web on these ports.
 
-    `checkout` may contain another release. Its code uses this virtual environment and builds its own settings.
+    `checkout` may contain another release, whose code builds its own settings.
     """
     manage = [sys.executable, "manage.py"]
     web = [*HYPERCORN, "--graceful-timeout", "10"]

@@ -23,6 +23,9 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - uses: ./.github/actions/toolchains
         with: {java: true}
+      # The last release is upgraded from a Python of its time.
+      - run: make setup && .venv/bin/uv python install 3.12
+        env: {UV_PYTHON_INSTALL_DIR: /opt/python, UV_PYTHON_BIN_DIR: /usr/local/bin}
       - run: make chaos SEED=${{ github.run_number }}
 
   benchmarks:

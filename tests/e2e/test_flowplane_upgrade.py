@@ -1,7 +1,7 @@
 """A running installation of the last release is upgraded under load, with the steps of docs/admin/upgrading.md."""
 
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -17,11 +17,13 @@ from tests.e2e.stack import Stack
 from tests.e2e.waiting_instance import WaitingInstance
 from tests.engine_releases import CURRENT_RELEASE, LAST_COMMITS, PREVIOUS_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
-from tools.bench.support.clones import fresh_clone
+from tools.bench.support.clones import find_earlier_python, fresh_clone
 from tools.scratch import engine_ports, free_ports, temporary_home
 
 # This also needs the repository's history, which a copy of the source lacks.
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
+# It is relative, so each release runs on its own Python and with its own libraries.
+PYTHON = ".venv/bin/python"
 
 
 @dataclass
@@ -39,23 +41,29 @@ class Installation:
         self._run("system", "database", "bootstrap")
 
     def _run(self, role, *arguments):
-        with_role = [sys.executable, "-m", "embedded", "run", "--role", role, "--"]
-        command = [*with_role, sys.executable, "-m", "flowplane", *arguments]
+        with_role = [PYTHON, "-m", "embedded", "run", "--role", role, "--"]
+        command = [*with_role, PYTHON, "-m", "flowplane", *arguments]
         settings = base_environment() | chosen_settings(self.stack.home, self.stack.machine.ports)
         run(command, purpose=" ".join(arguments), cwd=self.link, env=settings)
 
 
+def use_own_python(program):
+    # Supervisor would look for a relative program in its own folder.
+    return replace(program, command=["env", *(PYTHON if it == sys.executable else it for it in program.command)])
+
+
 @pytest.fixture
 def installation(monkeypatch):
-    """The last release runs, with the Python and front-end packages of this checkout."""
+    """The last release runs, on a Python that this release no longer supports."""
     monkeypatch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
     with fresh_clone(LAST_COMMITS[PREVIOUS_RELEASE]) as clone, temporary_home() as home:
-        (clone / "node_modules").symlink_to(CHECKOUT / "node_modules")
+        run(["make", "setup", f"PYTHON={find_earlier_python(clone)}"], purpose="Installing the last release", cwd=clone)
         link = clone.with_name("installed")
         link.symlink_to(clone)
         ports = free_ports()
         machine, supervisor = prepare_machine(home, ports), Supervisor(home, ports)
-        programs = (*data_servers(home, machine.binaries, ports), *product(home, ports, checkout=link))
+        of_product = map(use_own_python, product(home, ports, checkout=link))
+        programs = (*data_servers(home, machine.binaries, ports), *of_product)
         installation = Installation(Stack(machine, supervisor), link)
         try:
             start_data_servers(machine, supervisor, programs)

@@ -62,7 +62,7 @@ chaos-nodes: setup-development #: Test local clusters of several nodes, their gr
 chaos-benchmarks: setup-servers setup-kubernetes #: Run the benchmarks that no other suite can, at their tiny size (root, git history)
 	$(PYTEST) -m chaos tests/bench $(ARGS)
 
-chaos-releases: setup-development #: Upgrade Flowplane and its clusters from earlier releases, under load (needs git history)
+chaos-releases: setup-development #: Upgrade Flowplane and its clusters from earlier releases, under load (git history, and Python 3.11 or 3.12)
 	$(PYTEST) tests/e2e/test_flowplane_upgrade.py tests/e2e/test_releases.py $(ARGS)
 
 chaos-waves: setup-development #: Kill the clock process during fleet upgrades of simulated and real engines

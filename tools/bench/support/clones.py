@@ -23,12 +23,17 @@ def choose_python(checkout: Path) -> str:
     """Return a Python on which a commit runs. Raises `SetupError`."""
     if '<3.13"' not in (checkout / "engine/pyproject.toml").read_text(encoding="utf-8"):
         return sys.executable
+    return find_earlier_python(checkout)
+
+
+def find_earlier_python(checkout: Path) -> str:
+    """Return a Python on which every release up to 0.5.0 runs. Raises `SetupError`."""
     for name, folder in product(_OLDER_PYTHONS, os.get_exec_path()):
         path = shutil.which(name, path=folder)
         # A version manager has a program for each name, which fails unless that version is chosen.
         if path and subprocess.run([path, "--version"], cwd=checkout, capture_output=True, check=False).returncode == 0:
             return path
-    raise SetupError(f"Flowplane 0.2.0 needs {' or '.join(_OLDER_PYTHONS)} on the PATH.")
+    raise SetupError(f"The earlier release needs {' or '.join(_OLDER_PYTHONS)} on the PATH.")
 
 
 @contextmanager
