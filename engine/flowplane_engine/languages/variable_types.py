@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 TYPES_PREFIX: Final = b'{"\\u0000types":'
 MAX_TYPE_LENGTH: Final = 1000
+# It ends the type of a value whose classes only its JSON has suggested, as in `Integer?`. See `juel.guesses`.
+GUESS_MARK: Final = "?"
 
 _MEMBER: Final = "\0types"
 _BITS: Final = {"Short": 16, "Integer": 32, "Long": 64}
@@ -55,6 +57,7 @@ def detach_types(variables: bytes) -> tuple[bytes, dict[str, str] | None]:
 
 def fits_type(value: bytes, type_name: str) -> bool:
     """Return whether a type exists, and can have this JSON value."""
+    type_name = type_name.removesuffix(GUESS_MARK)
     if type_name in _BITS:
         limit = 1 << (_BITS[type_name] - 1)
         return value == b"null" or (_WHOLE_NUMBER.fullmatch(value) is not None and -limit <= int(value) < limit)

@@ -39,7 +39,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FORMAT, require_format
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, GUESSES_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.undo.entries import call
 from flowplane_engine.core.state.undo.log import PLANS, UndoLog
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
@@ -54,7 +54,7 @@ from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
-from flowplane_engine.languages.variable_types import TYPES_PREFIX, detach_types
+from flowplane_engine.languages.variable_types import GUESS_MARK, TYPES_PREFIX, detach_types
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -202,6 +202,7 @@ class Tokens:
                 types = None
             elif types:
                 require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+                types = self._check_guesses(types)
         # Setting a large value again is how a person gives it back to a history that has cut it for space.
         is_repair = source == FROM_CLIENT and len(variables) > _LARGE_WRITE_BYTES
         if len(variables) > MIN_COPIED_BYTES and not is_repair and self.can_use_format(OUTAGES_FORMAT):
@@ -212,6 +213,15 @@ class Tokens:
                 self.emit(VariablesCopied(scope_key, copies, len(variables), source, types or None))
                 return
         self.emit(VariablesSet(scope_key, variables, source, types or None))
+
+    def _check_guesses(self, types: dict[str, str]) -> dict[str, str]:
+        """Return the types without their marks while an earlier release runs, which would give those to its clients."""
+        if not any(it.endswith(GUESS_MARK) for it in types.values()):
+            return types
+        if not self.can_use_format(GUESSES_FORMAT):
+            return {name: it.removesuffix(GUESS_MARK) for name, it in types.items()}
+        require_format(self, GUESSES_FORMAT, GUESSES_FORMAT)
+        return types
 
     def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
         """Apply a client's value of a scope's output collection, and return the variables that are left to write."""

@@ -7,7 +7,6 @@ is sorted, since a commit would otherwise find its instance changed each time.
 
 from __future__ import annotations
 
-import re
 import struct
 from base64 import b64decode
 from contextlib import suppress
@@ -33,7 +32,7 @@ from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.moments import from_millis, read_iso
-from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES
+from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES, read_object_type
 from flowplane_engine.languages.juel.stored import Stored, load, to_plain
 from flowplane_engine.languages.juel.values import Date, TypedArray, TypedList, TypedMap, name_type
 from flowplane_engine.languages.variable_json import join
@@ -47,7 +46,6 @@ if TYPE_CHECKING:
 _JAVA_FORMAT: Final = "application/x-java-serialized-object"
 _JSON_FORMAT: Final = "application/json"
 _KEY_TYPES: Final = ("String", "Short", "Integer", "Long")
-_OWN_CLASS: Final = re.compile(r"(?:^|[<,])(?:\[+L)?(?!java\.)[\w$]+\.")
 _ADVICE: Final = "Store it as JSON in the source, or leave the instance there."
 # The importer lets the source read only collections of Java's own classes.
 _NOT_SHOWN: Final = object()
@@ -132,11 +130,8 @@ def list_changes(variable: Variable) -> Iterator[str]:
     """Yield a warning for each thing that a worker may notice of a conversion, and for an application's own class."""
     subject = f"The Java object {variable.name!r}"
     classes = str((variable.value_info or {}).get("objectTypeName") or "")
-    if _OWN_CLASS.search(classes):
-        yield (
-            f"{subject} has a class of your own, which a cluster reads as a map. Its JSON does not tell a Long from an "
-            "Integer, or a Date from a number, so check each expression that calls `contains` or `equals` with a field."
-        )
+    if read_object_type(OBJECT + classes).has_own_class:
+        yield f"{subject} has a class of your own. Expressions read its JSON as a map, and cannot call its methods."
     if variable.deserialized is None:
         return
     yield f"{subject} becomes JSON."

@@ -20,6 +20,7 @@ INBOX_FORMAT: Final = 8
 SHARED_VARIABLES_FORMAT: Final = INBOX_FORMAT
 BUSINESS_ID_FORMAT: Final = INBOX_FORMAT
 SETTINGS_FORMAT: Final = INBOX_FORMAT
+GUESSES_FORMAT: Final = INBOX_FORMAT
 LATEST_FORMAT: Final = INBOX_FORMAT
 
 # Each format's first release, and the features that a refusal names by default.

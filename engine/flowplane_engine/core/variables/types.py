@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.languages.juel import hide_members
 from flowplane_engine.languages.variable_json import split
-from flowplane_engine.languages.variable_types import attach_types, fits_type
+from flowplane_engine.languages.variable_types import GUESS_MARK, attach_types, fits_type
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,6 +54,10 @@ def find_type_changes(
         after = before
         if given is not None:
             after = given.get(name, "")
+            if after != before and after.startswith("Object:") and after == hide_members(before):
+                # Java's client sends back the name that it got, without the classes that no such name can give.
+                is_unchanged = _is_same_json(open_scopes.read_fields(scope)[name], raw)
+                after = before if is_unchanged else after + GUESS_MARK
         elif before.startswith("Object:"):
             old = bytes(open_scopes.read_fields(scope)[name])
             if not keeps_type(old, bytes(raw), before):
@@ -60,6 +67,10 @@ def find_type_changes(
         if after != before:
             changes[name] = after
     return changes
+
+
+def _is_same_json(old: msgspec.Raw, new: msgspec.Raw) -> bool:
+    return msgspec.json.format(old, indent=-1) == msgspec.json.format(new, indent=-1)
 
 
 def keeps_type(old: bytes, new: bytes, type_name: str) -> bool:

@@ -31,6 +31,7 @@ class Context:
     __slots__ = (
         "clock_zone",
         "depth",
+        "guesses_classes",
         "host",
         "instance",
         "notes",
@@ -70,6 +71,8 @@ class Context:
         self.notes: list[str] = []
         # The `Host` of JUEL, through which its expressions reach the running instance.
         self.host: Any = None
+        # Whether JUEL has read a value from an application's own class. See `juel.guesses`.
+        self.guesses_classes = False
         # The element instance, if there is one, whose process instance FEEL reads as `camunda.processInstance`.
         self.instance: Any = None
 

@@ -6,11 +6,12 @@ from typing import Any
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.coercion import refuse_conversion, to_boolean, to_text, to_whole
+from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import MISSING, Run
 from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
 from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
 from flowplane_engine.languages.juel.syntax import Kind, Node
-from flowplane_engine.languages.juel.values import Owner, has_key, name_type
+from flowplane_engine.languages.juel.values import Owner, name_type
 
 
 class MissingVariable(EvaluationError):
@@ -64,7 +65,7 @@ def _read_property(receiver: Any, key: Any, run: Run) -> Any:
     if key is None:
         return None
     if isinstance(receiver, dict):
-        return receiver[key] if has_key(receiver, key) else None
+        return receiver.get(find_key(receiver, key, run.context))
     if isinstance(receiver, list):
         if key == "":
             raise refuse_conversion(key, "Integer")

@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel.coercion import spend_on_texts
+from flowplane_engine.languages.juel.object_types import has_guessed_classes
 from flowplane_engine.languages.juel.stored import Stored, load
 
 MISSING: Final = object()
@@ -59,6 +60,8 @@ class Run:
             stored = None
         if stored is not None:
             spend_on_texts(self.context, stored.json)
+            if stored.type and has_guessed_classes(stored.type):
+                self.context.guesses_classes = True
         return stored
 
     def read(self, name: str, *, is_local: bool = False) -> Any:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.languages.juel.java_times import CONSTANT_KINDS, TIME_KINDS
+from flowplane_engine.languages.variable_types import GUESS_MARK
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,6 +45,8 @@ _NOT_EVIDENT: Final = {
 }
 _MAP: Final = re.compile(r"java\.util\.[\w.$]*(Map|Hashtable)")
 _SET: Final = re.compile(r"java\.util\.[\w.$]*Set")
+# Spin's list is the only other class whose items the engine knows.
+_KNOWN_CLASS: Final = re.compile(r"(\[+L)?java\..*|\[+[A-Z]|org\.camunda\.spin\..*|")
 _TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\[{0,32}[\w.$]+;?|\S')
 
 
@@ -91,6 +94,12 @@ class ObjectType:
         return not self.key_type and not self.members and not (names_items and self.item.stored_type)
 
     @cached_property
+    def has_own_class(self) -> bool:
+        """Whether it or one of its parts is a class of the application."""
+        parts = (*self.arguments, *self.members.values())
+        return _KNOWN_CLASS.fullmatch(self.name) is None or any(it.has_own_class for it in parts)
+
+    @cached_property
     def stored_type(self) -> str:
         """The type that a variable needs for such a value, or "" if its JSON decides."""
         if self.name in _NOT_EVIDENT:
@@ -120,7 +129,7 @@ def read_object_type(stored_type: str) -> ObjectType:
     """Return the classes that a variable's type names. A client may send any name, so an unreadable one gives `ANY`."""
     if not stored_type.startswith(OBJECT):
         return ANY
-    tokens = ["", *reversed(_TOKEN.findall(stored_type.removeprefix(OBJECT)))]
+    tokens = ["", *reversed(_TOKEN.findall(stored_type.removeprefix(OBJECT).removesuffix(GUESS_MARK)))]
     try:
         found = _read(tokens, 0)
     except ValueError, IndexError, msgspec.DecodeError:
@@ -155,8 +164,14 @@ def _expect(tokens: list[str], sign: str) -> None:
         raise ValueError(f"The name lacks {sign}.")
 
 
+def has_guessed_classes(stored_type: str) -> bool:
+    """Return whether a value of this type may have other classes in Camunda 7."""
+    return stored_type.endswith(GUESS_MARK) or read_object_type(stored_type).has_own_class
+
+
 def hide_members(stored_type: str) -> str:
     """Return a variable's type as clients get it, which Java's JSON readers understand."""
+    stored_type = stored_type.removesuffix(GUESS_MARK)
     if "{" not in stored_type or (found := read_object_type(stored_type)) is ANY:
         return stored_type
     return OBJECT + found.write(with_members=False)

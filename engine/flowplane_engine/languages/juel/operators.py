@@ -17,6 +17,7 @@ from flowplane_engine.languages.juel.big_numbers import (
     to_decimal,
 )
 from flowplane_engine.languages.juel.coercion import spend_on_texts, to_boolean, to_double, to_text, to_units, to_whole
+from flowplane_engine.languages.juel.guesses import find_key, match_classes
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime
 from flowplane_engine.languages.juel.values import (
     BigInteger,
@@ -26,7 +27,6 @@ from flowplane_engine.languages.juel.values import (
     Short,
     TypedArray,
     TypedSet,
-    has_key,
     is_big_integer,
     is_whole,
     make_decimal,
@@ -66,6 +66,9 @@ def apply_unary(sign: str, value: Any, context: Context) -> Any:
 def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
     """Apply an operator that always needs both operands."""
     spend_on_texts(context, left, right)
+    # The operators convert numbers and the other texts themselves.
+    if context.guesses_classes and (isinstance(left, Date | JavaTime) or isinstance(right, Date | JavaTime)):
+        left, right = match_classes(left, right)
     if sign in ("==", "!="):
         return _is_equal(left, right, context) == (sign == "==")
     if sign in ("<", "<=", ">", ">="):
@@ -89,18 +92,23 @@ def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
 def java_equals(left: Any, right: Any, context: Context) -> bool:
     """Compare as the method `equals` does, for which the Integer 1 differs from the Long 1."""
     context.spend(1)
+    if context.guesses_classes and name_type(left) != name_type(right):
+        left, right = match_classes(left, right)
     if name_type(left) != name_type(right):
         return False
     if type(left) is TypedArray or type(right) is TypedArray:
         return left is right
     if type(left) is TypedSet or type(right) is TypedSet:
-        return type(left) is type(right) and len(left) == len(right) and _have_same_items(left, right, context)
+        # The JSON of a set is a list.
+        are_sets = type(left) is type(right) or context.guesses_classes
+        return are_sets and len(left) == len(right) and _have_same_items(left, right, context)
     if isinstance(left, list):
         return len(left) == len(right) and all(java_equals(a, b, context) for a, b in zip(left, right, strict=True))
     if isinstance(left, dict):
-        context.spend(len(left))
-        has_same_keys = len(left) == len(right) and all(has_key(right, key) for key in left)
-        return has_same_keys and all(java_equals(left[key], right[key], context) for key in left)
+        # A key that is a number can find its text, and not the reverse.
+        if type(next(iter(right), "")) is str:
+            left, right = right, left
+        return len(left) == len(right) and _has_entries(left, right, context)
     if isinstance(left, float | Decimal):
         # NaN equals itself, 0.0 differs from -0.0, and the BigDecimal 1.5 differs from 1.50.
         return repr(left) == repr(right)
@@ -108,8 +116,15 @@ def java_equals(left: Any, right: Any, context: Context) -> bool:
     return bool(left == right)
 
 
-def _have_same_items(left: TypedSet, right: TypedSet, context: Context) -> bool:
-    if any(isinstance(item, list | dict) for item in (*left, *right)):
+def _has_entries(entries: dict[Any, Any], wanted: dict[Any, Any], context: Context) -> bool:
+    context.spend(len(wanted))
+    keys = [find_key(entries, key, context) for key in wanted]
+    pairs = zip(keys, wanted.values(), strict=True)
+    return all(key in entries and java_equals(entries[key], value, context) for key, value in pairs)
+
+
+def _have_same_items(left: list[Any], right: list[Any], context: Context) -> bool:
+    if context.guesses_classes or any(isinstance(item, list | dict) for item in (*left, *right)):
         return all(any(java_equals(item, other, context) for other in right) for item in left)
     context.spend(len(left))
     spend_on_texts(context, *left, *right)

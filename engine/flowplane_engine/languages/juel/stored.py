@@ -16,7 +16,14 @@ from flowplane_engine.languages.juel.coercion import refuse_conversion, write_do
 from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import read_iso, write_iso
-from flowplane_engine.languages.juel.object_types import CLASSES, OBJECT, VALUE_CLASSES, ObjectType, read_object_type
+from flowplane_engine.languages.juel.object_types import (
+    CLASSES,
+    OBJECT,
+    VALUE_CLASSES,
+    ObjectType,
+    has_guessed_classes,
+    read_object_type,
+)
 from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import (
     SPIN_LIST,
@@ -34,7 +41,7 @@ from flowplane_engine.languages.juel.values import (
     name_type,
 )
 from flowplane_engine.languages.variable_json import join, split_list
-from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH, fits_type
+from flowplane_engine.languages.variable_types import GUESS_MARK, MAX_TYPE_LENGTH, fits_type
 
 _OBJECTS: Final = {
     "List": "Object:java.util.ArrayList",
@@ -55,6 +62,8 @@ _TYPES_BY_FIRST_BYTE: Final = {
     b"{": _OBJECTS["Map"],
 }
 _NUMBERS: Final = {"Long": Long, "Short": Short, "Double": float}
+# The types of single values that JSON suggests, although an application's class may declare another.
+_GUESSABLE: Final = ("String", "Integer", "Long", "Double")
 # A number with this many characters is beyond a Long, whatever follows.
 _BEYOND_LONG: Final = 21
 
@@ -89,11 +98,27 @@ def list_items(collection: Stored) -> list[Stored]:
     if collection.type in (SPIN_LIST, "Json"):
         return [Stored(item, "Json") for item in items]
     known = read_object_type(collection.type)
-    return [Stored(item, known.find_item(position).stored_type) for position, item in enumerate(items)]
+    typed = [Stored(item, known.find_item(position).stored_type) for position, item in enumerate(items)]
+    return list(map(mark_as_guessed, typed)) if has_guessed_classes(collection.type) else typed
+
+
+def mark_as_guessed(stored: Stored) -> Stored:
+    """Return a value whose type says that it may have other classes in Camunda 7."""
+    stored_type = stored.type or type_of(stored.json)
+    is_collection = stored_type.startswith(OBJECT) and stored_type != SPIN_LIST and stored.json[:1] in b"[{"
+    if has_guessed_classes(stored_type) or not (is_collection or stored_type in _GUESSABLE):
+        return stored
+    return Stored(stored.json, stored_type + GUESS_MARK)
+
+
+def _mark_result(stored: Stored, context: Context) -> Stored:
+    return mark_as_guessed(stored) if context.guesses_classes else stored
 
 
 def load(stored: Stored) -> Any:
     """Return the value of a stored variable."""
+    if stored.type.endswith(GUESS_MARK):
+        stored = Stored(stored.json, stored.type.removesuffix(GUESS_MARK))
     if not stored.type.startswith(OBJECT):
         return _apply_type(msgspec.json.decode(stored.json), stored.type)
     if stored.type in UNWRAPPED_TYPES:
@@ -165,28 +190,29 @@ def store(value: Any, context: Context) -> Stored:
     json = encode_json(to_plain(value))
     context.spend(0, len(json))
     if isinstance(value, TypedList | TypedMap) and (stored_type := value.stored_type or _name_classes(value, context)):
-        return Stored(json, stored_type)
+        return _mark_result(Stored(json, stored_type), context)
     if isinstance(value, datetime):
         return Stored(json, "Date")
     name = name_type(value)
-    return Stored(json, _OBJECTS.get(name, name))
+    return _mark_result(Stored(json, _OBJECTS.get(name, name)), context)
 
 
 def store_list(items: list[Stored], context: Context) -> Stored:
     """Return an ArrayList of stored values, whose type names the classes that their JSON does not tell."""
     json = join([msgspec.Raw(item.json) for item in items])
-    if all(map(_is_evident, items)):
-        return Stored(json, _OBJECTS["List"])
-    return Stored(json, _name_classes(TypedList(list(map(_load_item, items))), context) or _OBJECTS["List"])
+    stored_type = _OBJECTS["List"]
+    if not all(map(_is_evident, items)):
+        stored_type = _name_classes(TypedList(list(map(_load_item, items))), context) or stored_type
+    return _mark_result(Stored(json, stored_type), context)
 
 
 def store_map(entries: dict[str, Stored], stored_type: str, context: Context) -> Stored:
     """Like `store_list`, for a map of a type such as `Object:java.util.HashMap`."""
     json = join({key: msgspec.Raw(item.json) for key, item in entries.items()})
-    if all(map(_is_evident, entries.values())):
-        return Stored(json, stored_type)
-    loaded = TypedMap({key: _load_item(item) for key, item in entries.items()}, stored_type)
-    return Stored(json, _name_classes(loaded, context) or stored_type)
+    if not all(map(_is_evident, entries.values())):
+        loaded = TypedMap({key: _load_item(item) for key, item in entries.items()}, stored_type)
+        stored_type = _name_classes(loaded, context) or stored_type
+    return _mark_result(Stored(json, stored_type), context)
 
 
 def _load_item(item: Stored) -> Any:
@@ -201,7 +227,8 @@ def _load_item(item: Stored) -> Any:
 def _is_evident(item: Stored) -> bool:
     if item.type.startswith(OBJECT):
         return not read_object_type(item.type).stored_type
-    return item.type not in CLASSES or item.type == type_of(item.json)
+    item_type = item.type.removesuffix(GUESS_MARK)
+    return item_type not in CLASSES or item_type == type_of(item.json)
 
 
 def _name_classes(value: TypedList | TypedMap, context: Context) -> str:

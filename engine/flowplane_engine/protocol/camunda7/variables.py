@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
-from flowplane_engine.languages.juel import hide_members, type_of
+from flowplane_engine.languages.juel import Stored, hide_members, mark_as_guessed, type_of
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
-from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH, attach_types, fits_type
+from flowplane_engine.languages.variable_types import GUESS_MARK, MAX_TYPE_LENGTH, attach_types, fits_type
 from flowplane_engine.protocol.camunda7.names import read_date, write_date
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -29,6 +29,7 @@ _PARSED_TYPES: Final = ("Boolean", "Integer", "Short", "Long", "Double", "Date")
 _NUMBER: Final = re.compile(r"[-+]?([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})")
 _JSON_FORMAT: Final = "application/json"
 _OBJECT: Final = "Object:"
+_IS_GUESSED: Final = "hasGuessedClasses"
 _NULL: Final = msgspec.Raw(b"null")
 _NOT_FINITE: Final = (b'"NaN"', b'"Infinity"', b'"-Infinity"')
 
@@ -106,7 +107,8 @@ def read_value(name: str, variable: TypedValue) -> tuple[bytes, str]:
     with suppress(ValueError, msgspec.DecodeError, RecursionError):
         value = _convert(value, type_name)
         if fits_type(value, type_name):
-            return value, type_name
+            is_guessed = (variable.value_info or {}).get(_IS_GUESSED) is True
+            return mark_as_guessed(Stored(value, type_name)) if is_guessed else (value, type_name)
     raise _refuse(name, f"has a value that does not fit its type {variable.type}")
 
 
@@ -188,15 +190,18 @@ def write_value(value: bytes, type_name: str | None, *, deserializes: bool = Fal
         if reference := read_file_reference(value):
             return {"type": type_name, "value": None, "valueInfo": reference.describe()}
         type_name = None
-    stored_type = type_name or type_of(value)
+    marked_type = type_name or type_of(value)
+    stored_type = marked_type.removesuffix(GUESS_MARK)
     type_name = hide_members(stored_type)
-    details = {}
+    details: Json = {}
     if type_name.startswith(_OBJECT):
         details = {"objectTypeName": type_name.removeprefix(_OBJECT) or None, "serializationDataFormat": _JSON_FORMAT}
         if type_name != stored_type:
             # Java's readers would refuse this name, but the script worker needs the class of each item.
             details["exactTypeName"] = stored_type.removeprefix(_OBJECT)
         type_name = "Object"
+    if marked_type != stored_type:
+        details[_IS_GUESSED] = True
     written: object = msgspec.Raw(value)
     if type_name in ("Object", "Json") and not deserializes and value != b"null":
         written = value.decode()

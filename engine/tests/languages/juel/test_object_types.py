@@ -34,7 +34,7 @@ def test_a_name_that_cannot_be_read_is_kept_and_changes_no_item(name):
         ("value[0]", ["soon"], "Object:java.util.ArrayList<java.util.Date>", ("soon", "String")),
         ("value[7]", {"7": "Ada"}, LONG_KEYS, ("Ada", "String")),
         ("value.first", {"7": "Ada", "first": "Bob"}, LONG_KEYS, ("Bob", "String")),
-        ("value.count", {"count": 7}, "Object:org.shop.Page<java.lang.Long>", (7, "Integer")),
+        ("value.count", {"count": 7}, "Object:org.shop.Page<java.lang.Long>", (7, "Integer?")),
     ],
 )
 def test_a_class_applies_to_the_values_that_fit_it(text, value, stored_type, expected):

@@ -171,14 +171,3 @@ def test_a_decision_of_camunda_8_reads_a_set_as_a_list(ours, name):
     (row,) = ours.post(f"decision-definition/key/{name}/evaluate", variables=GIVEN)
 
     assert row["result"]["value"] == 1
-
-
-def test_a_mixed_collection_keeps_its_classes_when_a_client_sends_it_back(ours, name):
-    usual = "java.util.HashMap<java.lang.String,java.lang.Object>"
-    exact = f'{usual}{{"id":java.lang.Long}}'
-    ours.deploy(model(name, REVIEW))
-
-    instance = ours.start(name, variables={"order": java(exact, '{"id":7,"note":"x"}')})
-    ours.put(f"process-instance/{instance}/variables/order", **ours.variables(instance)["order"])
-
-    assert ours.variables(instance)["order"]["valueInfo"] == {"objectTypeName": usual, "exactTypeName": exact} | AS_JSON

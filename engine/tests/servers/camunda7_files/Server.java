@@ -7,7 +7,12 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.io.ObjectInputStream;
+import java.math.BigDecimal;
 import java.util.Date;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
 import org.camunda.bpm.engine.IdentityService;
 import org.camunda.bpm.engine.delegate.DelegateExecution;
 import org.camunda.bpm.engine.impl.context.Context;
@@ -48,6 +53,25 @@ public class Server {
   @Bean
   public ServletRegistrationBean<Decoder> decoder() {
     return new ServletRegistrationBean<>(new Decoder(), "/decode");
+  }
+
+  /** A class of an application, whose JSON does not tell the classes of its fields. */
+  public record Order(
+      Long id, Integer count, Short shelf, UUID reference, Date due, Date paid, BigDecimal price, Float share,
+      List<Long> ids, Set<String> tags, Map<Long, String> names, Map<UUID, String> notes, List<Order> parts) {
+    public Long getId() { return id; }
+    public Integer getCount() { return count; }
+    public Short getShelf() { return shelf; }
+    public UUID getReference() { return reference; }
+    public Date getDue() { return due; }
+    public Date getPaid() { return paid; }
+    public BigDecimal getPrice() { return price; }
+    public Float getShare() { return share; }
+    public List<Long> getIds() { return ids; }
+    public Set<String> getTags() { return tags; }
+    public Map<Long, String> getNames() { return names; }
+    public Map<UUID, String> getNotes() { return notes; }
+    public List<Order> getParts() { return parts; }
   }
 
   /** Writes a value in Java's serialization as JSON, so that a test can compare it with a node's. */

@@ -333,9 +333,14 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "so an unknown property is null, and its text is that of a map. Its fields have the classes that their JSON "
-        "suggests, such as Integer for a small Long. An import names each such variable.",
+        "so an unknown property is null, and its text is that of a map. In a text, a field is written as in its JSON. "
+        "An import names each such variable.",
         reason=_DEPENDS_ON_VALUES,
+    )
+    FIELD_CLASSES = Unwarned(
+        "A field of your own class [has the class of what it is compared with](juel.md#your-own-classes).",
+        "So a list of Longs contains a field that you have declared as `int`, which Java would never find there.",
+        reason="it concerns only a comparison that is never true in Camunda 7, on which no working application relies",
     )
     INNER_COLLECTIONS = Unwarned(
         "A list or map from inside another value is stored as an `ArrayList` or a `LinkedHashMap`,",

@@ -6,10 +6,11 @@ from collections.abc import Collection
 from typing import Any
 
 from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.methods.table import define
 from flowplane_engine.languages.juel.operators import java_equals
-from flowplane_engine.languages.juel.values import TypedList, TypedSet, has_key
+from flowplane_engine.languages.juel.values import TypedList, TypedSet
 
 
 def _index_of(run: Run, items: Collection[Any], wanted: Any) -> int:
@@ -30,7 +31,7 @@ def _get_item(run: Run, items: list[Any], position: int) -> Any:
 
 
 def _get_entry(run: Run, entries: dict[Any, Any], key: Any, default: Any = None) -> Any:
-    return entries[key] if has_key(entries, key) else default
+    return entries.get(find_key(entries, key, run.context), default)
 
 
 def _copy(run: Run, items: Collection[Any], kind: type[TypedList]) -> list[Any]:
@@ -53,7 +54,7 @@ define(
     {
         "get(Object)": _get_entry,
         "getOrDefault(Object, Object)": _get_entry,
-        "containsKey(Object)": lambda _, entries, key: has_key(entries, key),
+        "containsKey(Object)": lambda run, entries, key: find_key(entries, key, run.context) in entries,
         "containsValue(Object)": lambda run, entries, value: _contains(run, entries.values(), value),
         "keySet()": lambda run, entries: _copy(run, entries, TypedSet),
         "values()": lambda run, entries: _copy(run, entries.values(), TypedList),

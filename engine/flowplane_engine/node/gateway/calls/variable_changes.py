@@ -16,6 +16,7 @@ from flowplane_engine.core.variables.values import own_json, visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.languages.variable_types import GUESS_MARK
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
@@ -177,7 +178,7 @@ def _find_lost_type(scope: ElementInstance, name: str, old: bytes, new: bytes) -
     if not old or new in (b"", b"null"):
         return ""
     if stored := scope.types.get(name):
-        return "" if keeps_type(old, new, stored) else stored
+        return "" if keeps_type(old, new, stored) else stored.removesuffix(GUESS_MARK)
     if scope.element.process.is_camunda7 and type_of(old) not in ("Null", type_of(new)):
         return type_of(old)
     return ""

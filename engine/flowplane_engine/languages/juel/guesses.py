@@ -1,0 +1,64 @@
+"""Compares values whose classes are guessed, because they come from an application's own class.
+
+The engine cannot load such a class, and its JSON does not tell a Long from an Integer, or a UUID from a text. In Java,
+values of different classes are never equal. So if an application compares a field with a value, they have one class.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any, Final
+from uuid import UUID
+
+from flowplane_engine.languages.feel import Context
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime
+from flowplane_engine.languages.juel.moments import from_millis, read_iso
+from flowplane_engine.languages.juel.object_types import VALUE_CLASSES
+from flowplane_engine.languages.juel.stored import to_plain
+from flowplane_engine.languages.juel.value_classes import read_value
+from flowplane_engine.languages.juel.values import Date, Long, Short, has_key, is_whole, name_type
+
+NO_KEY: Final = object()
+_WIDER_NUMBERS: Final = (Long, Short, float)
+
+
+def match_classes(left: Any, right: Any) -> tuple[Any, Any]:
+    """Read the one value in the class of the other, if it is JSON of that class."""
+    converted = _read_like(left, right)
+    if name_type(converted) == name_type(right):
+        return converted, right
+    return left, _read_like(right, left)
+
+
+def _read_like(guessed: Any, known: Any) -> Any:
+    kind = name_type(known)
+    # A number that is too large for an Integer becomes a Long when it is stored.
+    plain = int(guessed) if type(guessed) is Long and name_type(int(guessed)) == "Long" else guessed
+    with suppress(ValueError, OverflowError):
+        if kind == "Date" and type(plain) is int:
+            return Date(from_millis(plain))
+        if kind == "Date" and type(plain) is str:
+            return Date(read_iso(plain))
+    if kind in VALUE_CLASSES:
+        converted = read_value(kind, Decimal(repr(plain)) if type(plain) is float else plain)
+        return converted if name_type(converted) == kind else guessed
+    if type(plain) is int and type(known) in _WIDER_NUMBERS:
+        return type(known)(plain)
+    return guessed
+
+
+def find_key(entries: dict[Any, Any], key: Any, context: Context) -> Any:
+    """Return the key under which a map has an entry for this one, or `NO_KEY`."""
+    if has_key(entries, key):
+        return key
+    if not context.guesses_classes:
+        return NO_KEY
+    if is_whole(key) and key in entries:
+        return key
+    # JSON writes each key as a text.
+    if is_whole(key) or isinstance(key, UUID | JavaTime | Constant):
+        text = str(to_plain(key))
+        if text in entries:
+            return text
+    return NO_KEY
