@@ -2,6 +2,8 @@
 // by their keys or positions: `java.util.HashMap<java.lang.String,java.lang.Object>{"id":java.lang.Long}`.
 const PRIMITIVES = { Z: "Boolean", S: "Short", I: "Integer", J: "Long", F: "Float", D: "Double" };
 const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
+// The classes that Jackson reads as an ArrayList or a LinkedHashMap.
+const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedHashMap))$/;
 
 export class JavaClass {
   constructor(name, parameters = [], members = new Map()) {
@@ -13,6 +15,29 @@ export class JavaClass {
   get isArray() { return this.name.startsWith("["); }
   get isSet() { return /^java\.util\.[\w.$]*Set$/.test(this.name); }
   get isOfJavaUtil() { return this.name.startsWith("java.util."); }
+
+  get isUsual() { return USUAL.test(this.name); }
+  // An application's own map, such as Camunda's VariableMapImpl, says so in its name.
+  get isOfApplication() { return !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
+
+  // How a set or a map of this class lists its entries.
+  get order() {
+    if (/^java\.util\.(HashMap|HashSet|Set)$/.test(this.name)) return "hash";
+    if (/^java\.util\.(Tree|Sorted|Navigable)(Map|Set)$/.test(this.name)) return "natural";
+    return this.isUsual || /^(java\.util\.LinkedHashSet)?$/.test(this.name) ? "insertion" : "other";
+  }
+
+  // Whether the keys of a map, or the items of a set, are in Java what they are in a script.
+  get hasKeysOfJava() {
+    const name = this.parameters[0]?.name ?? ANY.name;
+    return this.isSet ? name.startsWith("java.") : [ANY.name, this.keyName].includes(name);
+  }
+
+  // In Camunda 7, a script's own object or array is one again in the next script, and so is what it holds.
+  meansScriptValue(isInScriptValue) {
+    if (this.name === ANY.name) return isInScriptValue;
+    return this.members.get(SCRIPT_MARK[0])?.name === SCRIPT_MARK[1].name || this.name.startsWith("com.oracle.truffle.polyglot.");
+  }
 
   // The class of a map's keys. JSON has each as a text.
   get keyName() {
@@ -32,15 +57,21 @@ export class JavaClass {
     return (isCollection && this.parameters.at(-1)) || ANY;
   }
 
-  toString() {
-    const members = [...this.members].map(([key, type]) => `${JSON.stringify(key)}:${type}`);
-    return this.name + (this.parameters.length ? `<${this.parameters}>` : "") + (members.length ? `{${members}}` : "");
+  // Java's readers understand only the name without the members.
+  write(hasMembers) {
+    const parameters = this.parameters.map((type) => type.write(hasMembers));
+    const members = hasMembers ? [...this.members].map(([key, type]) => `${JSON.stringify(key)}:${type}`) : [];
+    return this.name + (parameters.length ? `<${parameters}>` : "") + (members.length ? `{${members}}` : "");
   }
+
+  toString() { return this.write(true); }
 }
 
 export const STRING = "java.lang.String";
 export const DATE = "java.util.Date";
 export const ANY = new JavaClass("java.lang.Object");
+// The member that tells a script's own object or array from a map or a list of Java. Expressions ignore it.
+export const SCRIPT_MARK = ["$origin", new JavaClass("javascript")];
 
 // A client may have sent any name. As for an expression, one that cannot be read says nothing about the items.
 export function readClass(text) {

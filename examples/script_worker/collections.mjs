@@ -1,291 +1,333 @@
-// The common methods of Java's lists, sets and maps, as which Camunda 7 gives collections to a script.
-// Each is still an array or an object, so `list[0]` and `map.key` work, and so does JSON.stringify.
-import { inspect } from "node:util";
-import { JavaClass, STRING } from "./classes.mjs";
-import { INTEGER, LONG, makeNumber, nameNumberClass, toJava, toPlain, writeAsJava } from "./numbers.mjs";
-import { adaptArrays } from "./operators.mjs";
+// Java's lists, sets and arrays, as Camunda 7 gives them to a script.
+import { ANY, JavaClass } from "./classes.mjs";
+import { JavaException } from "./errors.mjs";
+import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, SHORT, toPlain, writeAsJava } from "./numbers.mjs";
+import { findJava, JavaObject, listNames } from "./objects.mjs";
+import { compareNaturally } from "./order.mjs";
+import { realm } from "./realm.mjs";
+import { sortAsJava } from "./sorting.mjs";
+import { makeEntry, throwConcurrentChange } from "./table.mjs";
 import { Unsupported } from "./unsupported.mjs";
-import { nameSingleClass, opaqueValues } from "./values.mjs";
+import { areEqual, nameSingleClass } from "./values.mjs";
 
-// The Java class of each collection that a variable or a constructor has given.
-export const declaredClasses = new WeakMap();
-// The entries of each map by the texts of their keys, and the class of those keys.
-const contents = new WeakMap();
+const OBJECT_ARRAY = new JavaClass("[Ljava.lang.Object;");
+const INDEX = /^(0|[1-9]\d*)$/;
 
-function isObject(value) {
-  return value !== null && typeof value === "object";
-}
-
-// Returns the items of any collection with their positions, or with the texts of their keys.
-export function listEntries(collection) {
-  if (Array.isArray(collection)) return Array.from(collection, (item, index) => [index, item]);
-  return contents.has(collection) ? [...contents.get(collection).entries] : Object.entries(collection);
-}
-
-export function readKeyClass(map) {
-  return contents.get(map)?.keyClass ?? STRING;
-}
-
-// As in Java, the Long 7 does not equal the Integer 7.
-function areEqual(one, other) {
-  if (nameSingleClass(one) !== nameSingleClass(other)) return false;
-  if (opaqueValues.has(one)) return opaqueValues.get(one).json === opaqueValues.get(other).json;
-  if (!isObject(one) || !isObject(other)) return (one ?? null) === (other ?? null);
-  if (nameSingleClass(one)) return Number(one) === Number(other);
-  if (one instanceof JavaSet || other instanceof JavaSet) {
-    return one instanceof JavaSet && other instanceof JavaSet && one.length === other.length && one.containsAll(other);
-  }
-  // A Spin node or an entry has no properties to compare.
-  if ([one, other].some((each) => !contents.has(each) && each.toJSON instanceof Function)) {
-    return JSON.stringify(one) === JSON.stringify(other);
-  }
-  const entries = listEntries(one);
-  const others = new Map(listEntries(other));
-  if (Array.isArray(one) !== Array.isArray(other) || entries.length !== others.size) return false;
-  if (entries.length && readKeyClass(one) !== readKeyClass(other)) return false;
-  return entries.every(([key, item]) => others.has(key) && areEqual(item, others.get(key)));
+// Returns the items of a method's argument, which is a collection of Java or an array of the script.
+export function listItems(collection, method = "list") {
+  const items = findJava(collection)?.[method]?.() ?? collection;
+  if (!Array.isArray(items)) throw new Unsupported("A method of a Java collection has got something else than a collection.");
+  return Array.from(items, (item) => item ?? null);
 }
 
 function findItem(items, wanted) {
-  return items.findIndex((each) => areEqual(each, wanted));
+  // An application's class may have any `equals`, but each of its objects equals itself.
+  const same = findJava(wanted)?.type?.isOfApplication ? items.indexOf(wanted) : -1;
+  return same < 0 ? items.findIndex((item) => areEqual(wanted, item)) : same;
 }
 
-function checkIndex(given, limit) {
-  const index = toPlain(given);
-  if (!Number.isInteger(index) || index < 0 || index >= limit) throw new RangeError(`The list has no index ${index}.`);
-  return index;
+// Java has texts of its own for an array and for a script's object, which say little about the content.
+export function writeItem(item) {
+  if (findJava(item) ? findJava(item).type?.isArray : item !== null && !nameSingleClass(item)) {
+    if (realm.isLogging) return String(item);
+    throw new Unsupported("The script worker cannot make a text of a Java collection that holds an array or a script's object.");
+  }
+  return writeAsJava(item);
 }
 
-function append(collection, item) {
-  return !(collection instanceof JavaSet && findItem(collection, item) >= 0) && collection.push(item) > 0;
+export class JavaIterator extends JavaObject {
+  static methods = listNames("hasNext next remove");
+  static noun = "a Java iterator";
+  static advice = "Use hasNext, next and remove.";
+
+  #cursor;
+  #canRemove = false;
+
+  constructor(cursor) {
+    super();
+    this.#cursor = cursor;
+  }
+
+  hasNext() { return this.#cursor.hasNext(); }
+
+  next() {
+    if (!this.hasNext()) throw new JavaException("java.util.NoSuchElementException");
+    this.#canRemove = true;
+    return this.#cursor.next();
+  }
+
+  remove() {
+    if (!this.#canRemove) throw new JavaException("java.lang.IllegalStateException");
+    this.#canRemove = false;
+    this.#cursor.remove();
+  }
+
+  *iterate() { while (this.hasNext()) yield this.next(); }
 }
 
-class PlainArray extends Array {}
-adaptArrays(PlainArray.prototype);
+// A subclass has `type`, `size`, `list`, `listToStore`, `iterator`, `add` and `removeIf`.
+export class JavaCollection extends JavaObject {
+  static methods = listNames(`
+    add addAll clear contains containsAll equals forEach isEmpty iterator remove removeAll removeIf retainAll size toArray toString
+  `);
+  static noun = "a Java collection without positions";
+  static advice = "Use size(), contains(item) or for (item of it), or make an array with Array.from(it).";
 
-class JavaCollection extends PlainArray {
-  // JavaScript's own methods, such as `filter`, give plain arrays.
-  static get [Symbol.species]() { return PlainArray; }
+  isEmpty() { return this.size() === 0; }
+  contains(item) { return findItem(this.listToStore(), item) >= 0; }
+  containsAll(items) { return listItems(items, "listToStore").every((item) => this.contains(item)); }
+  equals(other) { return other === this.facade; }
+  toArray() { return new JavaArray(OBJECT_ARRAY, [...this.list()]); }
+  toString() { return `[${this.list().map(writeItem).join(", ")}]`; }
+  clear() { this.removeIf(() => true); }
+  removeAll(items) { return this.#removeBy(items, true); }
+  retainAll(items) { return this.#removeBy(items, false); }
+  iterate() { return this.iterator().iterate(); }
+  forEach(visit) { for (const item of this.iterator().iterate()) visit(item); }
 
-  size() { return this.length; }
-  isEmpty() { return this.length === 0; }
-  contains(item) { return findItem(this, toJava(item)) >= 0; }
-  containsAll(items) { return items.every((item) => findItem(this, item) >= 0); }
-  equals(other) { return areEqual(this, other); }
-  toArray() { return PlainArray.from(this); }
-  toString() { return `[${this.map(writeAsJava).join(", ")}]`; }
-  clear() { this.length = 0; }
-  removeAll(items) { return this.removeIf((item) => items.some((each) => areEqual(each, item))); }
-  retainAll(items) { return this.removeIf((item) => !items.some((each) => areEqual(each, item))); }
+  #removeBy(collection, isContained) {
+    const items = listItems(collection, "listToStore");
+    return this.removeIf((item) => (findItem(items, item) >= 0) === isContained);
+  }
+
+  addAll(items) {
+    const formerSize = this.size();
+    for (const item of listItems(items)) this.add(item);
+    return this.size() > formerSize;
+  }
 
   remove(item) {
-    const index = findItem(this, toJava(item));
-    if (index >= 0) this.splice(index, 1);
-    return index >= 0;
+    let isFound = false;
+    return this.removeIf((each) => !isFound && (isFound = areEqual(item, each)));
+  }
+}
+
+// The part of a table that a set, a queue or a view of a map shows.
+export class TableView extends JavaCollection {
+  constructor(type, table, readEntry) {
+    super();
+    this.type = type;
+    this.table = table;
+    this.readEntry = readEntry;
+  }
+
+  size() { return this.table.size; }
+  list() { return this.table.list().map(this.readEntry); }
+  listToStore() { return this.table.listToStore().map(this.readEntry); }
+  iterator() { return new JavaIterator(this.table.openCursor(this.readEntry)); }
+  add(_) { this.refuse("add an item to", "Copy it first: new java.util.ArrayList(it)."); }
+
+  equals(other) {
+    if (!this.type.isSet) return super.equals(other);
+    return Boolean(findJava(other)?.type?.isSet) && findJava(other).size() === this.size() && this.containsAll(other);
   }
 
   removeIf(test) {
-    const kept = this.filter((item) => !toPlain(test(item)));
-    const isChanged = kept.length < this.length;
-    this.length = kept.length;
-    Object.assign(this, kept);
-    return isChanged;
-  }
-
-  addAll(...values) {
-    const formerLength = this.length;
-    const items = [...values.pop()];
-    if (values.length) this.splice(checkIndex(values[0], this.length + 1), 0, ...items);
-    else for (const item of items) append(this, item ?? null);
-    return this.length > formerLength;
-  }
-
-  iterator() {
-    let next = 0;
-    return {
-      hasNext: () => next < this.length,
-      next: () => this[checkIndex(next++, this.length)],
-      remove: () => { this.splice(checkIndex(--next, this.length), 1); },
-    };
+    const removed = this.table.listToStore().filter((entry) => toPlain(test(this.readEntry(entry))));
+    for (const entry of removed) this.table.remove(entry);
+    return removed.length > 0;
   }
 }
 
-export class JavaList extends JavaCollection {
-  get(index) { return this[checkIndex(index, this.length)]; }
-  indexOf(item) { return findItem(this, toJava(item)); }
-  lastIndexOf(item) { return this.findLastIndex((each) => areEqual(each, toJava(item))); }
+export class KeySet extends TableView {
+  contains(item) { return this.table.find(item) !== undefined; }
 
-  add(...values) {
-    if (values.length === 1) return append(this, toJava(values[0]));
-    this.splice(checkIndex(values[0], this.length + 1), 0, toJava(values[1]));
-    return null;
+  remove(item) {
+    const entry = this.table.find(item);
+    if (entry) this.table.remove(entry);
+    return entry !== undefined;
+  }
+}
+
+export class JavaSet extends KeySet {
+  constructor(type, table) { super(type, table, (entry) => entry.key); }
+
+  add(item) {
+    if (this.contains(item)) return false;
+    this.table.add(makeEntry(item));
+    return true;
   }
 
-  set(index, item) {
-    const former = this.get(index);
-    this[index] = toJava(item);
-    return former;
+  // A sorted set need not know the order of what it gets.
+  addAll(items) { return super.addAll(this.type.order === "natural" ? listItems(items, "listToStore") : items); }
+}
+
+// What Camunda 7 shows as an array. It inherits each method of JavaScript's arrays that Java has no name for.
+export class Sequence extends JavaCollection {
+  static parent = "Array";
+  static noun = "a Java list or array";
+  static advice = "Make a JavaScript array with Array.from(it).";
+
+  #items;
+
+  // A view of another object gives a function in place of its items.
+  constructor(type, items) {
+    super();
+    this.type = type;
+    this.#items = items;
+  }
+
+  get items() { return typeof this.#items === "function" ? this.#items() : this.#items; }
+
+  size() { return this.items.length; }
+  list() { return this.items; }
+  listToStore() { return this.items; }
+  // Each change passes here, so that a subclass can refuse it.
+  change(start, count, ...items) { return this.items.splice(start, count, ...items); }
+
+  read(name) {
+    if (name === "length") return this.size();
+    return INDEX.test(name) ? this.items[name] : super.read(name);
+  }
+
+  has(name) { return name === "length" || (INDEX.test(name) ? name < this.size() : super.has(name)); }
+
+  write(name, value) {
+    if (name === "length" && value <= this.size()) this.change(Number(value), this.size() - value);
+    else if (INDEX.test(name) && name <= this.size()) this.change(Number(name), 1, value);
+    else this.refuse(`set the property ${name} of`, "Add one item at a time, with add.");
+  }
+
+  // Methods such as `pop` delete an item before they set the length. In Camunda 7, only the second step has an effect.
+  erase() {}
+  listKeys() { return this.items.map((_, index) => String(index)); }
+  stringify() { return this.facade; }
+  *iterate() { for (let index = 0; index < this.size(); index++) yield this.items[index]; }
+}
+
+export class JavaArray extends Sequence {
+  static methods = [];
+  static lacking = ["toString"];
+
+  toPrimitive() { return this.items.join(); }
+
+  change(start, count, ...items) {
+    if (start + count > this.size() || count !== items.length) this.refuse("change the length of");
+    return super.change(start, count, ...items.map((item) => this.#convert(item)));
+  }
+
+  // A number that is put into an array of numbers gets the array's class.
+  #convert(item) {
+    const className = this.type.findItem(0).name;
+    if (item === null || ![SHORT, INTEGER, LONG, FLOAT, DOUBLE].includes(className)) return item;
+    const number = toPlain(item);
+    if (typeof number !== "number" || !(Number.isInteger(number) || [FLOAT, DOUBLE].includes(className))) {
+      throw new TypeError(`An array of ${className} cannot hold ${number}.`);
+    }
+    return makeNumber(number, className);
+  }
+}
+
+export class JavaList extends Sequence {
+  static methods = [...super.methods, ...listNames("get set indexOf lastIndexOf sort subList")];
+  static overloaded = ["add", "addAll"];
+  static lacking = listNames(`
+    addFirst addLast ensureCapacity getFirst getLast listIterator parallelStream removeFirst removeLast replaceAll reversed
+    spliterator stream trimToSize
+  `);
+
+  #checkIndex(given, isInsertion = false) {
+    const index = toPlain(given);
+    if (!Number.isInteger(index)) throw new TypeError(`The index ${index} is no whole number.`);
+    const size = this.size();
+    if (index >= 0 && index < size + Number(isInsertion)) return index;
+    const isTerse = isInsertion || this instanceof LinkedList;
+    const message = isTerse ? `Index: ${index}, Size: ${size}` : `Index ${index} out of bounds for length ${size}`;
+    throw new JavaException("java.lang.IndexOutOfBoundsException", message);
+  }
+
+  #replaceItems(items) {
+    this.change(0, this.size());
+    for (const item of items) this.add(item);
+  }
+
+  get(index) { return this.items[this.#checkIndex(index)]; }
+  set(index, item) { return this.change(this.#checkIndex(index), 1, item)[0]; }
+  indexOf(item) { return findItem(this.items, item); }
+  lastIndexOf(item) { return this.items.findLastIndex((each) => areEqual(item, each)); }
+
+  add(first, ...rest) {
+    if (rest.length) this.change(this.#checkIndex(first, true), 0, rest[0]);
+    else this.change(this.size(), 0, first);
+    return rest.length ? null : true;
+  }
+
+  addAll(first, ...rest) {
+    const start = rest.length ? this.#checkIndex(first, true) : this.size();
+    const items = listItems(rest.length ? rest[0] : first);
+    for (const [offset, item] of items.entries()) this.add(start + offset, item);
+    return items.length > 0;
   }
 
   // As in Camunda 7, a whole number of any class is an index.
   remove(item) {
-    return Number.isInteger(toPlain(item)) ? this.splice(checkIndex(item, this.length), 1)[0] : super.remove(item);
+    if (Number.isInteger(toPlain(item))) return this.change(this.#checkIndex(item), 1)[0];
+    const index = this.indexOf(item);
+    return index >= 0 && this.change(index, 1).length > 0;
+  }
+
+  removeIf(test) {
+    const kept = this.items.filter((item) => !toPlain(test(item)));
+    const isChanged = kept.length < this.size();
+    this.#replaceItems(kept);
+    return isChanged;
+  }
+
+  equals(other) {
+    const isList = findJava(other) ? findJava(other) instanceof JavaList : Array.isArray(other);
+    return isList && other.length === this.size() && this.items.every((item, index) => areEqual(item, other[index]));
+  }
+
+  sort(compare) {
+    const classes = new Set(this.items.map(nameSingleClass));
+    if (compare === null && this.size() > 1 && (classes.size > 1 || classes.has(""))) {
+      this.refuse("sort items without one common class in", "Give sort a function.");
+    }
+    this.#replaceItems(sortAsJava(this.items, compare ?? compareNaturally));
   }
 
   subList(start, end) {
-    checkIndex(start, checkIndex(end, this.length + 1) + 1);
-    return copyView(JavaList, this.slice(start, end));
+    const last = this.#checkIndex(end, true);
+    if (start > last) throw new JavaException("java.lang.IllegalArgumentException", `fromIndex(${start}) > toIndex(${end})`);
+    return new SubList(this, this.#checkIndex(start, true), last);
+  }
+
+  iterator() {
+    let position = 0;
+    let expectedSize = this.size();
+    return new JavaIterator({
+      hasNext: () => position !== this.size(),
+      next: () => (this.size() === expectedSize ? this.items[position++] : throwConcurrentChange()),
+      remove: () => {
+        this.change(--position, 1);
+        expectedSize--;
+      },
+    });
   }
 }
 
-export class JavaSet extends JavaCollection {
-  add(item) { return append(this, toJava(item)); }
-}
+// Java has a `push` and a `pop` for this list, which work at its beginning.
+export class LinkedList extends JavaList {
+  static methods = [...super.methods, "push", "pop"];
+  static lacking = [...super.lacking, ...listNames(`
+    descendingIterator element offer offerFirst offerLast peek peekFirst peekLast poll pollFirst pollLast
+    removeFirstOccurrence removeLastOccurrence
+  `)];
 
-// In Java, a change of such a view changes its collection. A copy must refuse what it would lose.
-function copyView(type, items) {
-  return Object.freeze(type.from(items));
-}
+  push(item) { this.add(0, item); }
 
-function listKeys(map) {
-  const { entries, keyClass } = contents.get(map);
-  return [...entries.keys()].map((key) => {
-    if (keyClass === STRING) return key;
-    if (!Number.isSafeInteger(Number(key))) throw new Unsupported(`The key ${key} is not exact in JavaScript.`);
-    return makeNumber(Number(key), keyClass);
-  });
-}
-
-function hasKey(map, key) {
-  return nameSingleClass(toJava(key)) === readKeyClass(map) && contents.get(map).entries.has(String(key));
-}
-
-function readEntry(map, key) {
-  return hasKey(map, key) ? contents.get(map).entries.get(String(key)) : null;
-}
-
-function writeEntry(map, key, value, keyClass = nameSingleClass(toJava(key))) {
-  const content = contents.get(map);
-  if (keyClass !== content.keyClass && (content.entries.size || ![STRING, INTEGER, LONG].includes(keyClass))) {
-    throw new Unsupported(`The keys of a map must be all Strings, all Integers or all Longs, and ${key} does not fit.`);
-  }
-  content.keyClass = keyClass;
-  content.entries.set(String(key), value);
-}
-
-// Returns a map whose entries are also its properties. A key such as `size` hides the method of that name.
-export function makeMap(given = [], keyClass = STRING) {
-  const entries = new Map(given);
-  function checkKey(name) {
-    if (typeof name === "string" && readKeyClass(map) !== STRING && /^-?\d+$/.test(name)) {
-      throw new Unsupported(`Brackets lose the class of the key ${name}. Use the methods get and put of its map.`);
-    }
-    return name;
-  }
-  const isEntry = (name) => entries.has(checkKey(name));
-  const map = new Proxy(new JavaMap(), {
-    get: (methods, name) => (isEntry(name) ? entries.get(name) : methods[name]),
-    has: (methods, name) => isEntry(name) || name in methods,
-    ownKeys: () => [...entries.keys()],
-    getOwnPropertyDescriptor(_, name) {
-      return entries.has(name) ? { value: entries.get(name), writable: true, enumerable: true, configurable: true } : undefined;
-    },
-    set(_, name, value) {
-      writeEntry(map, checkKey(name), toJava(value));
-      return true;
-    },
-    deleteProperty: (_, name) => !isEntry(name) || entries.delete(name),
-  });
-  contents.set(map, { entries, keyClass });
-  return map;
-}
-
-export class MapEntry {
-  #map;
-  #key;
-
-  constructor(map, key) {
-    this.#map = map;
-    this.#key = key;
-  }
-
-  get key() { return this.#key; }
-  get value() { return contents.get(this.#map).entries.get(String(this.#key)); }
-  getKey() { return this.key; }
-  getValue() { return this.value; }
-  setValue(value) { return JavaMap.prototype.put.call(this.#map, this.#key, value); }
-  toJSON() { return { [this.key]: this.value }; }
-  toString() { return `${this.key}=${writeAsJava(this.value)}`; }
-}
-
-function listValues(map) {
-  return [...contents.get(map).entries.values()];
-}
-
-function listMapEntries(map) {
-  return listKeys(map).map((key) => new MapEntry(map, key));
-}
-
-// The methods of what `makeMap` returns.
-export class JavaMap {
-  get(key) { return readEntry(this, key); }
-  getOrDefault(key, fallback) { return hasKey(this, key) ? readEntry(this, key) : fallback; }
-  containsKey(key) { return hasKey(this, key); }
-  containsValue(value) { return findItem(listValues(this), toJava(value)) >= 0; }
-  size() { return contents.get(this).entries.size; }
-  isEmpty() { return contents.get(this).entries.size === 0; }
-  equals(other) { return areEqual(this, other); }
-  keySet() { return copyView(JavaSet, listKeys(this)); }
-  values() { return copyView(JavaList, listValues(this)); }
-  entrySet() { return copyView(JavaSet, listMapEntries(this)); }
-  forEach(visit) { for (const { key, value } of listMapEntries(this)) visit(key, value); }
-  clear() { contents.get(this).entries.clear(); }
-  toString() { return `{${listEntries(this).map(([key, value]) => `${key}=${writeAsJava(value)}`).join(", ")}}`; }
-  toJSON() { return Object.fromEntries(listEntries(this)); }
-  [inspect.custom]() { return Object.fromEntries(listEntries(this)); }
-
-  putAll(other) {
-    for (const [key, value] of listEntries(other)) writeEntry(this, key, value ?? null, readKeyClass(other));
-  }
-
-  put(key, value) {
-    const former = readEntry(this, key);
-    writeEntry(this, key, toJava(value));
-    return former;
-  }
-
-  putIfAbsent(key, value) {
-    const former = readEntry(this, key);
-    if (former === null) writeEntry(this, key, toJava(value));
-    return former;
-  }
-
-  remove(key, ...expected) {
-    const former = readEntry(this, key);
-    const isRemoved = hasKey(this, key) && (!expected.length || areEqual(former, toJava(expected[0])));
-    if (isRemoved) contents.get(this).entries.delete(String(key));
-    return expected.length ? isRemoved : former;
+  pop() {
+    if (this.isEmpty()) throw new JavaException("java.util.NoSuchElementException");
+    return this.remove(0);
   }
 }
 
-function defineClass(name, type) {
-  const className = `java.util.${name}`;
-  // The argument is a collection to copy, or a capacity.
-  function create(source) {
-    const collection = type === JavaMap ? makeMap() : new type();
-    declaredClasses.set(collection, new JavaClass(className));
-    if (isObject(toPlain(source))) collection[type === JavaMap ? "putAll" : "addAll"](source);
-    return collection;
+// A part of a list, which shows the changes of that list's items.
+class SubList extends JavaList {
+  constructor(whole, start, end) {
+    const formerSize = whole.size();
+    super(ANY, () => (whole.size() === formerSize ? whole.items.slice(start, end) : throwConcurrentChange()));
   }
-  const isInstance = (value) => value instanceof type;
-  return [className, Object.defineProperty(create, Symbol.hasInstance, { value: isInstance })];
-}
 
-export const COLLECTION_CLASSES = Object.fromEntries([
-  defineClass("ArrayList", JavaList),
-  defineClass("LinkedList", JavaList),
-  defineClass("HashSet", JavaSet),
-  defineClass("LinkedHashSet", JavaSet),
-  defineClass("HashMap", JavaMap),
-  defineClass("LinkedHashMap", JavaMap),
-]);
+  change() { this.refuse("change the subList of", "Change the list itself, or a copy: new java.util.ArrayList(part)."); }
+}

@@ -1,6 +1,6 @@
 // Java's classes of numbers. JavaScript has one kind of number, but an expression tells a Long from an Integer.
 // As in Camunda 7's GraalJS, a copy keeps its class, and arithmetic with anything but Integers gives a Double.
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 
 export const INTEGER = "java.lang.Integer";
 export const LONG = "java.lang.Long";
@@ -10,19 +10,29 @@ export const FLOAT = "java.lang.Float";
 
 // A number whose value does not tell its class. `operators.mjs` makes it behave as a plain number in a script.
 class JavaNumber extends Number {
+  #value;
   #className;
 
   constructor(value, className) {
     super(value);
+    this.#value = value;
     this.#className = className;
+    Object.freeze(this);
   }
 
-  static readClass(value) { return value.#className; }
-  [inspect.custom]() { return this.valueOf(); }
+  static readValue(number) { return number.#value; }
+  static readClass(number) { return number.#className; }
+  [inspect.custom]() { return this.#value; }
+}
+delete JavaNumber.prototype.constructor;
+
+// Gives these numbers the `constructor` and the methods that a script's own numbers have.
+export function inheritNumberMethods(prototype) {
+  Object.setPrototypeOf(JavaNumber.prototype, prototype);
 }
 
 export function toPlain(value) {
-  return value instanceof JavaNumber ? value.valueOf() : value;
+  return value instanceof JavaNumber ? JavaNumber.readValue(value) : value;
 }
 
 // Returns "" for anything but a number.
@@ -46,6 +56,17 @@ export function toDouble(result) {
   return typeof result === "number" ? makeNumber(result, DOUBLE) : result;
 }
 
+// The `Math.pow` of GraalJS multiplies where it can, which changes the last digits of a compound interest.
+export function raise(base, exponent) {
+  if (base > 0 && [1.5, 2.5].includes(exponent)) return toDouble((exponent === 1.5 ? base : base * base) * Math.sqrt(base));
+  if (exponent !== (exponent | 0) || exponent <= 0) return toDouble(base ** exponent);
+  let result = 1;
+  for (let bits = exponent, factor = base; bits; bits >>= 1, factor *= factor) {
+    if (bits & 1) result *= factor;
+  }
+  return toDouble(result);
+}
+
 // Returns the fewest digits that tell a Float from its neighbours.
 function shortenFloat(number) {
   let digits = 1;
@@ -66,6 +87,7 @@ export function writeAsJava(value) {
 
 // Gives the result of a calculation its class.
 export function classify(result, ...operands) {
-  const isDouble = (each) => types.isDate(each) || [LONG, DOUBLE, FLOAT].includes(nameNumberClass(each));
+  const isDate = (each) => typeof each === "object" && Object.prototype.toString.call(each) === "[object Date]";
+  const isDouble = (each) => isDate(each) || [LONG, DOUBLE, FLOAT].includes(nameNumberClass(each));
   return typeof result === "number" && operands.some(isDouble) ? toDouble(result) : result;
 }

@@ -1,4 +1,4 @@
-// Replaces each operator of a script that could notice or lose a number's class with a call of `operators.mjs`.
+// Replaces each part of a script that could notice or lose a value's Java class with a call of `operators.mjs`.
 import { parse } from "acorn";
 
 // The name under which a script finds those functions.
@@ -55,7 +55,8 @@ class Rewriter {
   #refer(target) {
     const { type, object, property, computed } = dropParentheses(target);
     if (type === "MemberExpression" && object.type !== "Super" && property.type !== "PrivateIdentifier") {
-      return call("referToMember", this.write(object), computed ? `(${this.write(property)})` : JSON.stringify(property.name));
+      const key = computed ? `(${this.write(property)})` : JSON.stringify(property.name);
+      return call("referToMember", this.write(object), key, "(owner, key, value) => owner[key] = value");
     }
     const text = this.write(target);
     return call("refer", `() => ${text}`, `(__value) => ${text} = __value`);
@@ -94,7 +95,16 @@ class Rewriter {
     return `${this.#refer(left)}.assignIf(${sign === "&&"}, () => (${this.write(right)}))`;
   }
 
+  ThisExpression() { return `(${call("toReceiver", "this", "function () { return this; }")})`; }
+
+  ForInStatement({ left, right, body }) {
+    return `for (${this.write(left)} of${call("listKeys", `(${this.write(right)})`)}) ${this.write(body)}`;
+  }
+
   CallExpression(node) {
+    // A text that only goes to the output need not be Camunda 7's. An arrow function could not hold these two keywords.
+    const isLog = node.type === "CallExpression" && (node.callee.name === "print" || node.callee.object?.name === "console");
+    if (isLog && !/\b(await|yield)\b/.test(this.#source.slice(node.start, node.end))) return call("log", `() => ${this.#copy(node)}`);
     // JavaScript itself needs a plain number from `valueOf`, so only the script's own call can give it a class.
     const isInChain = () => this.#source.slice(node.start, node.end).includes("?.");
     if (node.callee.property?.name === "valueOf" && !isInChain()) return call("toDouble", this.#copy(node));

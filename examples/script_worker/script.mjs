@@ -1,22 +1,18 @@
 // Runs one script with the names that Camunda 7 gives it. Add here what else your scripts need.
 import vm from "node:vm";
-import { COLLECTION_CLASSES } from "./collections.mjs";
-import { readJson, writeJson } from "./json.mjs";
-import { addOperators } from "./operators.mjs";
-import { rewrite } from "./rewriting.mjs";
+import { adaptBuiltins } from "./builtins.mjs";
+import { COLLECTION_CLASSES } from "./constructors.mjs";
+import { createDate } from "./dates.mjs";
+import { BpmnError } from "./errors.mjs";
+import { JavaObject, listNames } from "./objects.mjs";
+import { operators } from "./operators.mjs";
+import { enterRealm } from "./realm.mjs";
+import { OPERATORS, rewrite } from "./rewriting.mjs";
+import { makeNode } from "./spin.mjs";
 import { runSupported, Unsupported } from "./unsupported.mjs";
-import { JsonNode } from "./variables.mjs";
-
-export class BpmnError extends Error {
-  constructor(code, message) {
-    super(message);
-    if (!code) throw new TypeError("A BpmnError needs a code.");
-    this.code = String(code);
-  }
-}
 
 export const LANGUAGES = ["javascript", "js", "ecmascript", "graal.js", "nashorn"];
-export const CLASSES = { ...COLLECTION_CLASSES };
+export const CLASSES = { ...COLLECTION_CLASSES, "java.util.Date": createDate };
 for (const product of ["camunda", "operaton", "cibseven"]) CLASSES[`org.${product}.bpm.engine.delegate.BpmnError`] = BpmnError;
 // The names with which a class can begin in GraalJS.
 const PACKAGES = ["com", "edu", "java", "javafx", "javax", "org", "Packages"];
@@ -46,31 +42,39 @@ function makePackage(path) {
   });
 }
 
-function makeExecution(task, variables) {
-  const execution = {
-    hasVariable: (name) => variables.has(name),
-    getVariable: (name) => variables.get(name),
-    setVariable: (name, value) => variables.set(name, value),
-    removeVariable: (name) => variables.remove(name),
-  };
-  const properties = {
-    id: task.executionId,
-    processInstanceId: task.processInstanceId,
-    processDefinitionId: task.processDefinitionId,
-    businessKey: task.businessKey,
-    processBusinessKey: task.businessKey,
-    currentActivityId: task.activityId,
-  };
-  for (const [name, value] of Object.entries(properties)) {
-    execution[name] = value;
-    execution[`get${name[0].toUpperCase()}${name.slice(1)}`] = () => value;
+export class Execution extends JavaObject {
+  static methods = listNames(`
+    hasVariable getVariable setVariable removeVariable
+    getId getProcessInstanceId getProcessDefinitionId getBusinessKey getProcessBusinessKey getCurrentActivityId
+  `);
+  static noun = "the execution";
+
+  #task;
+  #variables;
+
+  constructor(task, variables) {
+    super();
+    this.#task = task;
+    this.#variables = variables;
   }
-  // A script must not go on with `undefined` where Camunda 7 has a value.
-  function findMember(_, name) {
-    if (name in execution) return execution[name];
-    throw new Unsupported(`The script worker has no execution.${String(name)}.`);
+
+  hasVariable(name) { return this.#variables.has(name); }
+  getVariable(name) { return this.#variables.get(name); }
+  setVariable(name, value) { this.#variables.set(name, value); }
+  removeVariable(name) { this.#variables.remove(name); }
+  getId() { return this.#task.executionId; }
+  getProcessInstanceId() { return this.#task.processInstanceId; }
+  getProcessDefinitionId() { return this.#task.processDefinitionId; }
+  getBusinessKey() { return this.#task.businessKey; }
+  getProcessBusinessKey() { return this.#task.businessKey; }
+  getCurrentActivityId() { return this.#task.activityId; }
+
+  isLacking(name) {
+    if (!super.isLacking(name)) return false;
+    const getter = `get${name.charAt(0).toUpperCase()}${name.slice(1)}`;
+    const advice = Execution.methods.includes(getter) ? ` With GraalJS, it is undefined. Write execution.${getter}().` : "";
+    throw new Unsupported(`The script worker has no execution.${name}.${advice}`);
   }
-  return new Proxy(execution, { get: findMember, has: (_, name) => findMember(_, name) !== undefined });
 }
 
 export function runScript(task, variables, timeout) {
@@ -78,11 +82,13 @@ export function runScript(task, variables, timeout) {
   if (!script) throw new Error("The task has no script.");
   // A contextified object would hide the error of a variable that cannot be read, as if the variable did not exist.
   const context = vm.createContext(vm.constants.DONT_CONTEXTIFY, { microtaskMode: "afterEvaluate" });
+  enterRealm(script, context);
   STRING_METHODS.runInContext(context);
-  addOperators(context);
+  adaptBuiltins(context);
+  Object.defineProperty(context, OPERATORS, { value: operators });
   Object.assign(context, {
-    execution: makeExecution(task, variables),
-    S: (value) => new JsonNode(readJson(typeof value === "string" ? value : writeJson(value))),
+    execution: new Execution(task, variables).facade,
+    S: makeNode,
     print: console.log,
     console,
     Java: { type: findClass },

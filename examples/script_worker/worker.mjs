@@ -1,6 +1,7 @@
 // Runs the JavaScript tasks of Camunda 7 models. Scripts have all the rights of this process: see README.md.
 import { BasicAuthInterceptor, Client, logger } from "camunda-external-task-client-js";
-import { BpmnError, LANGUAGES, runScript } from "./script.mjs";
+import { BpmnError } from "./errors.mjs";
+import { LANGUAGES, runScript } from "./script.mjs";
 import { TaskVariables } from "./variables.mjs";
 
 const { ZEEBE_REST_ADDRESS: address, ZEEBE_CLIENT_ID: username, ZEEBE_CLIENT_SECRET: password } = process.env;
@@ -18,7 +19,7 @@ function execute(task, service) {
     runScript(task, variables, timeout);
   } catch (error) {
     if (!(error instanceof BpmnError)) throw error;
-    return service.handleBpmnError.bind(service, task, error.code, error.message, variables.listChanges());
+    return service.handleBpmnError.bind(service, task, error.getErrorCode(), error.message, variables.listChanges());
   }
   return service.complete.bind(service, task, variables.listChanges());
 }

@@ -26,6 +26,8 @@ JAVA_OBJECTS = {
         '"price", new BigDecimal("1.50"), "due", new Date(1801389600250L), "tags", fill(new HashSet<>(), "a"))'
     ),
     "price": 'new BigDecimal("1.50")',
+    "colours": 'fill(new HashSet<>(), "red", "green", "blue")',
+    "ranks": 'put(new TreeMap<>(), "m", 1, "x", 2)',
 }
 
 
@@ -53,6 +55,8 @@ TYPED_RESULTS = {
         **each(2, "order.small", "10 / i", "var at = 0, all = [1]; all[at++] += 0; return all[0] + at"),
         **each(1, "[zero, id].filter(Boolean).length", "var count = 0\ncount++\n[1].length\nreturn count"),
         "mixed.get(2)": 8,
+        # Camunda 7 gives a Double from the time on when any script has rounded to -0.
+        "Math.round(0.19)": 0,
         "ids.indexOf(7)": -1,
         "Math.sign(-i)": -1,
         "day.getMonth()": 0,
@@ -62,6 +66,8 @@ TYPED_RESULTS = {
         **each(7, "Number(id)", "+id", "Math.max(id, 1)", "id.valueOf()", 'parseFloat("7")', 'JSON.parse("7.0")'),
         **each(2, 'tree.prop("b").numberValue()', "Math.sqrt(4)", "new Date(2).getTime()"),
         "whole": 9,
+        "Math.pow(1.003, 360)": 2.9399225360683734,
+        "Math.pow(1.07, 2.5)": 1.1842937687499668,
         "day.getFullYear()": 2027,
         "half * 2": 3,
         "i / 2": 2.5,
@@ -78,6 +84,8 @@ TYPED_RESULTS = {
     },
     "String": {
         **each("7", "text", "`${id}`", '"" + id', "JSON.stringify(id)", "id.toFixed(0)"),
+        'colours.add("a"); colours.add("zebra"); return String(colours)': "[red, zebra, a, green, blue]",
+        'ranks.put("a", 1); return String(ranks)': "{a=1, m=1, x=2}",
         "typeof id": "number",
         "typeof missing": "undefined",
         "String(whole)": "9",

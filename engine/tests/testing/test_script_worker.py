@@ -28,6 +28,7 @@ from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
 from tests.servers.camunda7 import TIME_ZONE, running_camunda7
 from tests.servers.java_values import deserialize, serialize_all
+from tests.testing.script_cases import AFTER_OWN_VALUES, ORDINARY_SCRIPTS, REFUSED_SCRIPTS, SAME_AS_JAVA
 from tests.testing.script_classes import JAVA_OBJECTS, SINGLE_VALUES, STORED_CLASSES, TYPED_RESULTS
 
 from tests.waiting import wait_until
@@ -36,6 +37,7 @@ pytestmark = pytest.mark.servers
 
 EXAMPLE = ROOT.parent / "examples/script_worker"
 LONGS = "java.util.ArrayList<java.lang.Long>"
+OWN_ARRAY = 'java.util.ArrayList{"$origin":javascript}'
 GIVEN = EACH_TYPE | {"huge": typed("Long", 2**53 + 1), "never": typed("Date", None)}
 GIVEN |= {
     "order": typed(
@@ -51,6 +53,17 @@ GIVEN |= {
     ),
     "price": typed("Object", "1.5", objectTypeName="java.math.BigDecimal", **AS_JSON),
     "tags": typed("Object", '["x"]', objectTypeName="java.util.LinkedHashSet", **AS_JSON),
+    "letters": typed("Object", '["b","a","c"]', objectTypeName="java.util.ArrayList", **AS_JSON),
+    "hashed": typed("Object", '{"role":"clerk","age":30}', objectTypeName="java.util.HashMap", **AS_JSON),
+    "noTags": typed("Object", "[]", objectTypeName="java.util.HashSet", **AS_JSON),
+    "queue": typed("Object", '["a"]', objectTypeName="java.util.ArrayDeque", **AS_JSON),
+    "shared": typed("Object", '{"a":1}', objectTypeName="java.util.concurrent.ConcurrentHashMap", **AS_JSON),
+    "user": typed(
+        "Object",
+        '{"id":"ada","name":null,"type":null}',
+        objectTypeName="org.camunda.bpm.engine.rest.dto.identity.GroupDto",
+        **AS_JSON,
+    ),
 }
 PATH = {"PATH": f"{BIN}:{os.environ['PATH']}"}
 
@@ -105,9 +118,9 @@ def test_a_script_reads_and_writes_typed_variables(api):
         const small = 1;
         execution.setVariable("large", large + usual + small);
         execution.setVariable("real", real + 1);
-        execution.setVariable("later", new Date(day.getTime() + 1000));
+        execution.setVariable("later", new java.util.Date(day.getTime() + 1000));
         execution.setVariable("list", [never, execution.getVariable("missing")]);
-        names.push("c");
+        names.add("c");
         execution.setVariable("tree", tree.prop("b", tree.prop("a").elements()[1].numberValue()));
         execution.getProcessBusinessKey() + S('{"x": "!"}').prop("x").stringValue();
     """
@@ -115,7 +128,9 @@ def test_a_script_reads_and_writes_typed_variables(api):
         "large": typed("Double", 16.0),
         "real": typed("Double", 6.0),
         "later": typed("Date", "2027-01-31T10:00:01.250+0000"),
-        "list": typed("Object", "[null,null]", objectTypeName="java.util.ArrayList", **AS_JSON),
+        "list": typed(
+            "Object", "[null,null]", objectTypeName="java.util.ArrayList", exactTypeName=OWN_ARRAY, **AS_JSON
+        ),
         "names": EACH_TYPE["names"] | {"value": '["a","b","c"]'},
         "tree": typed("Json", '{"a":[1,2],"b":2}'),
         "result": typed("String", "A-1!"),
@@ -134,21 +149,20 @@ def test_a_script_throws_a_bpmn_error(api):
         ("while (true) {}", "timed out"),
         ('Java.type("java.util.UUID")', "no class java.util.UUID"),
         ("java.lang.System.getenv()", "no class java.lang"),
-        ("names.get(2)", "no index 2"),
-        ('order.keySet().remove("role")', "TypeError"),
+        ("names.get(2)", "IndexOutOfBoundsException: Index: 2, Size: 2"),
         ("execution.tenantId", "no execution.tenantId"),
         ('String(execution.getVariable("huge"))', "not exact"),
         ("String(huge)", "not exact"),
         ('execution.removeVariable("usual")', "cannot remove the variable usual"),
         ('"removeVariableLocal" in execution', "no execution.removeVariableLocal"),
         ('try { execution.removeVariable("usual") } catch (error) {}', "cannot remove the variable usual"),
-        ("try { new java.util.Date() } catch (error) {}", "no class java.util.Date"),
+        ("try { new java.util.Random() } catch (error) {}", "no class java.util.Random"),
         ("try { huge } catch (error) {}", "not exact"),
-        ("try { day.before(day) } catch (error) {}", "lacks: day.before"),
-        ("try { names.stream() } catch {} finally {}", "lacks: names.stream"),
+        ("try { text.hashCode() } catch (error) {}", "lacks: text.hashCode"),
+        ("try { names.stream() } catch {} finally {}", "member stream of a Java list"),
         ("try { com.example.Prices.find() } catch (error) {}", "no class com.example"),
         ("day.toLocaleString()", "Use toISOString"),
-        ("tree.elements()", "not an array"),
+        ("tree.elements()", "Expected 'SpinList'"),
         (
             'try { execution.tenantId } catch (error) { throw new org.camunda.bpm.engine.delegate.BpmnError("NO") }',
             "no execution.tenantId",
@@ -156,11 +170,12 @@ def test_a_script_throws_a_bpmn_error(api):
         ("byId[7]", "Brackets lose the class of the key 7"),
         ('byId.put("x", 1)', "The keys of a map must be all"),
         ("for (var id of Array(99)) names.add(large), names.add(1)", "mixes more classes than its type can name"),
-        ("byHugeId.keySet().size()", "not exact"),
+        ("byHugeId.keySet().toArray()", "not exact"),
         ("price + 1", "no class java.math.BigDecimal"),
         ("0 / 0", "NaN"),
         ("new Set([1])", "cannot hold"),
         (r'execution.setVariable("a\0", 1)', "U+0000"),
+        *[(f"try {{ {script} }} catch (error) {{}}", message) for script, message in REFUSED_SCRIPTS.items()],
     ],
 )
 def test_a_script_that_fails_gets_an_incident_and_sets_nothing(api, script, message):
@@ -237,10 +252,49 @@ def list_values(api, script):
     return outcome, {name: it["value"] for name, it in changed.items() if it["value"] != before.get(name)}
 
 
-@pytest.mark.parametrize("script", SAME_SCRIPTS)
+@pytest.mark.parametrize("script", [*SAME_SCRIPTS, *SAME_AS_JAVA, *ORDINARY_SCRIPTS])
 def test_a_script_has_the_same_result_as_in_camunda_7_and_no_warning(api, theirs, script):
     assert list_values(api, script) == list_values(theirs, script)
     assert script_needs.list_needs(script) == []
+
+
+def store_own_values(engine, script, loop=""):
+    """Return the result of a script that follows one which has stored JavaScript's own objects."""
+    name = new_name()
+    first = """
+        execution.setVariable("own", {b: 1, rows: [{id: large}], none: undefined, letters: letters});
+        execution.setVariable("rows", [{id: 2, tags: ["x"]}]);
+        execution.setVariable("result", "");
+    """
+    second = f'execution.setVariable("result", [{script}].join("|"))'
+    steps = [
+        step("scriptTask", step_id, 'scriptFormat="JavaScript"', f"{content}<script>{escape(text)}</script>")
+        for step_id, content, text in (("first", "", first), ("second", loop, second))
+    ]
+    engine.deploy(model(name, *steps, REVIEW))
+    instance = engine.start(name, variables=GIVEN)
+    wait_until(lambda: any(engine.get(it, processInstanceId=instance) for it in ("task", "incident")))
+    assert engine.get("incident", processInstanceId=instance) == []
+    return {name: engine.variables(instance)[name]["value"] for name in ("result", "own", "rows")}
+
+
+@pytest.mark.parametrize("script", AFTER_OWN_VALUES)
+def test_an_object_of_a_script_is_no_java_object_in_the_next_script_as_in_camunda_7(api, theirs, script):
+    assert store_own_values(api, script) == store_own_values(theirs, script)
+
+
+def test_an_item_of_a_scripts_array_is_no_java_object_in_a_multi_instance_script_as_in_camunda_7(api, theirs):
+    loop = '<multiInstanceLoopCharacteristics camunda:collection="${rows}" camunda:elementVariable="row"/>'
+    script = "JSON.stringify(row), Object.keys(row), row.tags"
+
+    assert store_own_values(api, script, loop) == store_own_values(theirs, script, loop)
+
+
+def test_the_properties_of_an_object_of_an_applications_class_are_its_fields(api):
+    outcome, changed = run(api, 'user.id += "!"; [user.id, user.other, "id" in user].join()')
+
+    assert (outcome, changed["result"]["value"]) == ("review", "ada!,,true")
+    assert changed["user"] == GIVEN["user"] | {"value": '{"id":"ada!","name":null,"type":null}'}
 
 
 def test_a_script_removes_a_variable_that_its_task_does_not_have_as_in_camunda_7(api, theirs):
@@ -349,9 +403,13 @@ def test_a_string_has_the_methods_of_java_that_nashorn_gave_it(api):
 
 LIST_NAMES = """
     import vm from "node:vm";
-    import { JavaList, JavaMap, JavaSet, MapEntry } from "./collections.mjs";
-    import { CLASSES, LANGUAGES, runScript } from "./script.mjs";
-    import { JsonNode, TaskVariables } from "./variables.mjs";
+    import { JavaIterator, JavaSet, LinkedList } from "./collections.mjs";
+    import { JavaDate } from "./dates.mjs";
+    import { BpmnError, JavaException } from "./errors.mjs";
+    import { JavaMap, MapEntry } from "./maps.mjs";
+    import { CLASSES, Execution, LANGUAGES, runScript } from "./script.mjs";
+    import { JsonNode } from "./spin.mjs";
+    import { TaskVariables } from "./variables.mjs";
 
     function evaluate(script) {
       const variables = new TaskVariables({});
@@ -362,15 +420,16 @@ LIST_NAMES = """
       .filter(([name, it]) => typeof it.value === "function" && name !== "constructor").map(([name]) => name);
     const plain = vm.runInNewContext("globalThis");
     const added = (own, usual) => listMethods(own).filter((name) => !(name in usual));
-    const types = [JavaList, Object.getPrototypeOf(JavaList), JavaSet, JavaMap, MapEntry, JsonNode];
+    const types = [LinkedList, JavaSet, JavaIterator, JavaMap, MapEntry, JavaDate, JsonNode];
     const standard = [Object, Function, Array, String, Number, Date, RegExp, Map, Math, JSON, console];
     console.log(JSON.stringify({
       LANGUAGES,
       CLASSES: Object.keys(CLASSES),
-      EXECUTION: evaluate("Object.keys(execution)"),
+      EXECUTION: Execution.methods,
       FUNCTIONS: evaluate("Object.keys(globalThis).filter((name) => typeof globalThis[name] === 'function')"),
       METHODS: [
-        ...[...types.map((type) => type.prototype), new JavaList().iterator()].flatMap(listMethods),
+        ...types.flatMap((type) => type.methods),
+        ...[BpmnError, JavaException].flatMap((type) => listMethods(type.prototype)),
         ...added(evaluate("String.prototype"), String.prototype),
       ],
       JAVASCRIPT_FUNCTIONS: listMethods(plain),

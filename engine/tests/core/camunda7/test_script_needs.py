@@ -7,6 +7,8 @@ import pytest
 from flowplane_engine.languages.bpmn.camunda7.script_needs import list_needs
 from tests.core.camunda7.build import Camunda7, line, node, tag
 
+STORE_DATE = "execution.setVariable(a, new Date("
+
 
 def list_warnings(script, language="JavaScript"):
     task = node("scriptTask", "it", tag("script", escape(script)), scriptFormat=language)
@@ -43,6 +45,12 @@ def test_the_report_says_that_the_worker_lacks_another_language():
             ["execution.getProcessEngineServices", "getRuntimeService()"],
         ),
         ("execution.tenantId", ["execution.tenantId"]),
+        ("execution.businessKey", ["execution.businessKey"]),
+        ("execution.setVariable('at', new Date(day.getTime() + 1))", ["new Date() as a variable's value"]),
+        (
+            "execution.setVariable('at', new Date().toISOString()); execution.setVariable('at', new java.util.Date())",
+            [],
+        ),
         ("names.stream().count() + name.length()", ["stream()", "count()", "length()"]),
         ("mailService.send(XML(text))", ["send()", "XML()"]),
         ("`Dear ${customer.getName()}`", ["getName()"]),
@@ -60,10 +68,12 @@ def test_what_a_script_needs(script, expected):
     assert list_needs(script) == expected
 
 
-@pytest.mark.parametrize("part", ['"', "'\\", "/*", "`${", "(/", "a.", "a", "( ", "(a,", "java.", "a ", "'a.b"])
+@pytest.mark.parametrize(
+    "part", ['"', "'\\", "/*", "`${", "(/", "a.", "a", "( ", "(a,", "java.", "a ", "'a.b", STORE_DATE]
+)
 def test_a_long_broken_script_is_read_quickly(part):
     began = time.process_time()
 
-    list_needs(part * 30_000)
+    list_needs(part * (30_000 if len(part) < 10 else 3000))
 
     assert time.process_time() - began < 2

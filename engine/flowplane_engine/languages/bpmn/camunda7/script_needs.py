@@ -17,22 +17,23 @@ def _split(text: str) -> frozenset[str]:
 
 EXECUTION: Final = _split("""
     getVariable hasVariable setVariable removeVariable
-    id getId processInstanceId getProcessInstanceId processDefinitionId getProcessDefinitionId
-    businessKey getBusinessKey processBusinessKey getProcessBusinessKey currentActivityId getCurrentActivityId
+    getId getProcessInstanceId getProcessDefinitionId getBusinessKey getProcessBusinessKey getCurrentActivityId
 """)
 CLASSES: Final = _split("""
-    java.util.ArrayList java.util.LinkedList java.util.HashSet java.util.LinkedHashSet
-    java.util.HashMap java.util.LinkedHashMap
+    java.util.ArrayList java.util.LinkedList java.util.HashSet java.util.LinkedHashSet java.util.TreeSet
+    java.util.HashMap java.util.LinkedHashMap java.util.TreeMap java.util.Date
     org.camunda.bpm.engine.delegate.BpmnError org.operaton.bpm.engine.delegate.BpmnError
     org.cibseven.bpm.engine.delegate.BpmnError
 """)
-# Those of Java's collections and strings, and of Spin.
+# Those of Java's collections, strings, dates and exceptions, and of Spin.
 METHODS: Final = _split("""
     add addAll clear contains containsAll equals get indexOf isEmpty iterator lastIndexOf remove removeAll removeIf
-    retainAll set size subList toArray toString hasNext next
+    retainAll set size sort subList toArray toString hasNext next push pop
     containsKey containsValue entrySet forEach getOrDefault keySet put putAll putIfAbsent values
     getKey getValue setValue equalsIgnoreCase
-    prop hasProp elements isArray isNull value stringValue numberValue boolValue toJSON
+    prop hasProp elements isArray isNull value stringValue numberValue boolValue
+    after before compareTo getDate getDay getHours getMinutes getMonth getSeconds getTime getTimezoneOffset getYear
+    setDate setHours setMinutes setMonth setSeconds setTime toGMTString getErrorCode getMessage
 """)
 FUNCTIONS: Final = _split("S print")
 JAVASCRIPT_FUNCTIONS: Final = _split("""
@@ -52,11 +53,11 @@ JAVASCRIPT_METHODS: Final = _split("""
     getUTCDate getUTCDay getUTCFullYear getUTCHours getUTCMinutes getUTCMonth getUTCSeconds
     setDate setFullYear setHours setMilliseconds setMinutes setMonth setSeconds setTime
     setUTCDate setUTCFullYear setUTCHours setUTCMinutes setUTCMonth setUTCSeconds
-    toDateString toISOString toLocaleDateString toLocaleTimeString toTimeString toUTCString debug error info warn
+    toDateString toISOString toJSON toLocaleDateString toLocaleTimeString toTimeString toUTCString debug error info warn
 """)
 _KEYWORDS: Final = _split("""
-    async await case catch delete do else for function if in instanceof of return super switch throw typeof void while
-    with yield
+    async await case catch delete do else for function if in instanceof of return super switch this throw typeof void
+    while with yield
 """)
 # Each alternative consumes what it begins, so the time is linear even for a literal that never ends.
 _NO_CODE: Final = re.compile(
@@ -72,6 +73,7 @@ _JAVA_TYPE: Final = re.compile(r"(?<![\w$.])Java\.type\s*+\(\s*+'([^']++)'\s*+\)
 _TEXT: Final = re.compile(r"'[^']*+'")
 _PACKAGE: Final = re.compile(r"(?<![\w$.])(?:Java|Packages|java|javax|jakarta|org|com)(?:\.[\w$]++)++")
 _EXECUTION_MEMBER: Final = re.compile(rf"(?<![\w$.])execution\s*+\??\.\s*+({_NAME})")
+_STORED_DATE: Final = re.compile(r"execution\.setVariable ?\([^,()]*+, ?new Date ?(?:\((?:[^()]|\(\))*+\))? ?\)")
 _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 # A function, a class, a variable or a property that the script defines.
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
@@ -92,6 +94,8 @@ def list_needs(script: str) -> list[str]:
     paths = dict.fromkeys(it for it in _PACKAGE.findall(code) if it.partition(".")[0] not in defined)
     needs += [path for path in paths if path not in CLASSES]
     needs += [f"execution.{name}" for name in _EXECUTION_MEMBER.findall(code) if name not in EXECUTION]
+    if _STORED_DATE.search(code):
+        needs.append("new Date() as a variable's value")
     code = _PACKAGE.sub(lambda it: "0" if it[0] in paths else it[0], code)
     code = _EXECUTION_MEMBER.sub("0", code)
     known_methods = METHODS | JAVASCRIPT_METHODS | defined

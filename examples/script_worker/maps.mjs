@@ -1,0 +1,204 @@
+// Java's maps, and the objects of an application's own classes, as Camunda 7 gives them to a script.
+import { ANY, JavaClass, STRING } from "./classes.mjs";
+import { KeySet, Sequence, TableView, writeItem } from "./collections.mjs";
+import { INTEGER, LONG, toPlain } from "./numbers.mjs";
+import { findJava, JavaObject, listNames } from "./objects.mjs";
+import { realm } from "./realm.mjs";
+import { makeEntry, throwConcurrentChange } from "./table.mjs";
+import { Unsupported } from "./unsupported.mjs";
+import { areEqual } from "./values.mjs";
+
+const ORDERED_SET = new JavaClass("java.util.LinkedHashSet");
+
+function readKey({ key, digits }) {
+  if (digits && !Number.isSafeInteger(toPlain(key))) throw new Unsupported(`The key ${digits} is not exact in JavaScript.`);
+  return key;
+}
+
+// A plain object of the script counts too.
+function isMap(value) {
+  if (findJava(value)) return findJava(value) instanceof JavaMap;
+  return value !== null && typeof toPlain(value) === "object" && !(Symbol.iterator in value);
+}
+
+// Returns the entries of a method's argument.
+function listEntries(map, method) {
+  if (!isMap(map)) throw new Unsupported("A method of a Java map has got something else than a map or a plain object.");
+  if (findJava(map)) return findJava(map).table[method]();
+  return Object.entries(map).map(([key, value]) => makeEntry(key, value ?? null));
+}
+
+// Camunda 7 shows an entry as an array of its key and its value too.
+export class MapEntry extends Sequence {
+  static methods = listNames("getKey getValue setValue equals toString");
+  static noun = "an entry of a Java map";
+  static advice = "Use getKey() and getValue().";
+
+  #entry;
+
+  constructor(entry) {
+    super(null, () => [readKey(entry), entry.value]);
+    this.#entry = entry;
+  }
+
+  getKey() { return this.items[0]; }
+  getValue() { return this.#entry.value; }
+  toString() { return `${this.getKey()}=${writeItem(this.getValue())}`; }
+  change() { this.refuse("change", "Use setValue."); }
+
+  setValue(value) {
+    const former = this.getValue();
+    this.#entry.value = value;
+    return former;
+  }
+
+  equals(other) {
+    const entry = findJava(other);
+    return entry instanceof MapEntry && areEqual(this.getKey(), entry.getKey()) && areEqual(this.getValue(), entry.getValue());
+  }
+}
+
+// Its entries are also its properties, where a key such as `size` hides the method of that name.
+export class JavaMap extends JavaObject {
+  static methods = listNames(`
+    clear containsKey containsValue entrySet equals forEach get getOrDefault isEmpty keySet put putAll putIfAbsent remove
+    size toString values
+  `);
+  static overloaded = ["remove"];
+  static lacking = listNames(`
+    compute computeIfAbsent computeIfPresent merge replace replaceAll delete entries has keys set
+    firstEntry firstKey lastEntry lastKey pollFirstEntry pollLastEntry putFirst putLast reversed
+    ceilingEntry ceilingKey comparator descendingKeySet descendingMap floorEntry floorKey headMap higherEntry higherKey
+    lowerEntry lowerKey navigableKeySet sequencedEntrySet sequencedKeySet sequencedValues subMap tailMap
+  `);
+  static parent = "Map";
+  static noun = "a Java map";
+  static advice = "Use get(key), containsKey(key) or for (key in map), or make a JavaScript object with { ...map }.";
+
+  #keys;
+  #values;
+  #entries;
+
+  constructor(type, table) {
+    super();
+    this.type = type;
+    this.table = table;
+  }
+
+  get keyClass() { return this.table.firstKeyClass ?? this.type.keyName; }
+
+  #store(entry) {
+    const found = this.table.findById(entry.id);
+    if (found) {
+      found.value = entry.value;
+    } else if (entry.keyClass === this.keyClass || (this.isEmpty() && [STRING, INTEGER, LONG].includes(entry.keyClass))) {
+      this.table.add({ ...entry });
+    } else {
+      throw new Unsupported(`The keys of a map must be all Strings, all Integers or all Longs, and ${entry.key} does not fit.`);
+    }
+  }
+
+  size() { return this.table.size; }
+  isEmpty() { return this.size() === 0; }
+  get(key) { return this.getOrDefault(key, null); }
+  getOrDefault(key, fallback) { return this.containsKey(key) ? this.table.find(key).value : fallback; }
+  containsKey(key) { return this.table.find(key) !== undefined; }
+  containsValue(value) { return this.values().contains(value); }
+  keySet() { return this.#keys ??= new KeySet(ORDERED_SET, this.table, readKey); }
+  values() { return this.#values ??= new TableView(ANY, this.table, (entry) => entry.value); }
+  entrySet() { return this.#entries ??= new TableView(ORDERED_SET, this.table, (entry) => new MapEntry(entry).facade); }
+  clear() { this.table.clear(); }
+  toString() { return `{${this.table.list().map(({ key, digits, value }) => `${digits ?? key}=${writeItem(value)}`).join(", ")}}`; }
+
+  forEach(visit) {
+    const { changes } = this.table;
+    for (const entry of this.table.list()) visit(readKey(entry), entry.value);
+    if (changes !== this.table.changes) throwConcurrentChange();
+  }
+
+  equals(other) {
+    if (!isMap(other)) return false;
+    const entries = listEntries(other, "listInAnyOrder");
+    return entries.length === this.size() && entries.every(({ id, value }) => {
+      const own = this.table.findById(id);
+      return own !== undefined && areEqual(own.value, value);
+    });
+  }
+
+  put(key, value) {
+    const former = this.get(key);
+    this.#store(makeEntry(key, value));
+    return former;
+  }
+
+  putIfAbsent(key, value) { return this.get(key) ?? this.put(key, value); }
+
+  putAll(other) {
+    // A sorted map need not know the order of what it gets.
+    const entries = listEntries(other, this.type.order === "natural" ? "listInAnyOrder" : "list");
+    this.table.reserve(entries.length);
+    for (const entry of entries) this.#store(entry);
+  }
+
+  remove(key, ...expected) {
+    const former = this.get(key);
+    const isRemoved = this.containsKey(key) && (!expected.length || areEqual(expected[0], former));
+    if (isRemoved) this.table.remove(this.table.find(key));
+    return expected.length ? isRemoved : former;
+  }
+
+  #checkName(name) {
+    if (this.keyClass !== STRING && /^-?\d+$/.test(name)) {
+      throw new Unsupported(`Brackets lose the class of the key ${name}. Use the methods get and put of its map.`);
+    }
+    return name;
+  }
+
+  read(name) { return this.containsKey(this.#checkName(name)) ? this.get(name) : super.read(name); }
+  write(name, value) { this.put(this.#checkName(name), value); }
+  erase(name) { this.remove(this.#checkName(name)); }
+  iterate() { return this.entrySet().iterate(); }
+  listKeys() { return this.keySet().iterate(); }
+
+  stringify() {
+    if (this.isEmpty()) return {};
+    return super.stringify('Write JSON.stringify({ ...map }), or for nested maps S("{}").prop("it", map).prop("it").toString().');
+  }
+
+  // Camunda 7 finds no entry in this way, which is hardly what a script means.
+  has(name) { return this.containsKey(this.#checkName(name)) ? this.refuse(`look for the property ${name} in`) : super.has(name); }
+
+  listCopiedKeys() {
+    if (this.keyClass !== STRING) this.refuse("copy keys that are numbers from", "Use Object.fromEntries(map).");
+    return this.keySet().list();
+  }
+
+  describe(name) {
+    return this.containsKey(name) ? { value: this.get(name), writable: true, enumerable: true, configurable: true } : undefined;
+  }
+}
+
+// The worker has only the JSON of such an object. It takes each of its properties for a public field.
+export class ApplicationObject extends JavaObject {
+  static noun = "an object of an application's class";
+  static advice = "Read and set its properties one by one.";
+
+  keyClass = STRING;
+
+  constructor(type, table) {
+    super();
+    this.type = type;
+    this.table = table;
+  }
+
+  isLacking(name) { return /^((get|is|set)[A-Z]|(equals|hashCode|clone)$)/.test(name); }
+  read(name) { return this.table.find(name) ? this.table.find(name).value : super.read(name); }
+  has(name) { return this.table.find(name) !== undefined || super.has(name); }
+  equals(other) { return findJava(other) instanceof ApplicationObject && this.refuse("compare", "Compare its properties."); }
+  toString() { return realm.isLogging ? this.type.name : super.toString(); }
+
+  write(name, value) {
+    const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`, "Set a variable of its own.");
+    field.value = value;
+  }
+}
