@@ -1,9 +1,10 @@
 """Asks the view of a running node."""
 
 from contextlib import suppress
+from pathlib import Path
 
+import flowplane_engine
 import psutil
-from flowplane_engine.support.build import measure_compiled_code
 from tests.node.rest.client import Rest, result_of
 
 from tests.waiting import wait_until
@@ -37,6 +38,24 @@ def measure_view(node):
     """Return the resident bytes of a node's view, without the compiled code that it shares with the node."""
     view = find_view(node)
     return view.memory_info().rss - measure_compiled_code(view.pid)
+
+
+def measure_compiled_code(pid):
+    """Return how many bytes of a process's resident memory are unchanged pages of the engine's libraries."""
+    package = b"%s/" % bytes(Path(flowplane_engine.__file__).resolve().parent)
+    kilobytes = 0
+    is_library = False
+    with Path(f"/proc/{pid}/smaps").open("rb") as mappings:
+        for line in mappings:
+            name, _, rest = line.partition(b" ")
+            # Each mapping begins with its addresses and its file, and then has a line for each figure.
+            if not name.endswith(b":"):
+                is_library = package in rest
+            elif is_library and name == b"Rss:":
+                kilobytes += int(rest.split()[0])
+            elif is_library and name == b"Anonymous:":
+                kilobytes -= int(rest.split()[0])
+    return kilobytes * 1024
 
 
 def find_view(node):

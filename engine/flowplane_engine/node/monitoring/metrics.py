@@ -36,7 +36,7 @@ GAUGES = {
     "unviewed_records": "Records that this node's view has not stored yet",
     "recent_rebuilds": "Rebuilds of this node's damaged data within the last day",
     "disk_free_bytes": "Free space on the disk of the data",
-    "memory_bytes": "Resident memory of the node, without its compiled code",
+    "memory_bytes": "Resident memory of the node, so far as it counts against its memory limit",
     "connections": "Connections of clients",
     "max_connections": "The limit of those connections",
     "idempotency_keys": "Idempotency keys that this node's cell remembers",

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.limits.budgets import LARGE_BYTES
 from flowplane_engine.core.limits.memory_limits import LOW_MEMORY_SHARE
 from flowplane_engine.node.partitions.background import BackgroundWork
-from flowplane_engine.support.build import measure_compiled_code
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,6 +31,8 @@ _CHECK_SECONDS: Final = 0.2
 # Finding the largest instance reads all of them.
 _LARGEST_SECONDS: Final = 2.0
 _MEGABYTE: Final = 1024 * 1024
+# What a node's code counts against its limit. With its first connections and its empty data, a node then counts 60 MB.
+_CODE_BYTES: Final = 59 * _MEGABYTE
 # While memory is full, running instances may still grow into this much.
 _RESERVE_BYTES: Final = 16 * _MEGABYTE
 # Small results and messages let instances finish, so they are accepted until twice the reserve is used.
@@ -106,19 +107,25 @@ class Capacity:
         self._next_check_at = 0.0
         self._rejected_for: Shortage | None = None
         self._reported_until = 0.0
-        self._code_bytes = measure_compiled_code()
         # Open from the start: a node may run out of file descriptors under a flood of connections.
         self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
         weakref.finalize(self, os.close, self._statistics)
+        resident, of_files = self._read_memory()
+        self._uncounted_bytes = min(max(resident - _CODE_BYTES, 0), of_files)
+
+    def _read_memory(self) -> tuple[int, int]:
+        """Return the resident bytes of this process, and how many of them are pages of files."""
+        _, resident, of_files = os.pread(self._statistics, 256, 0).split()[:3]
+        return int(resident) * mmap.PAGESIZE, int(of_files) * mmap.PAGESIZE
 
     @property
     def memory_bytes(self) -> int:
         """The resident memory of this process, so far as it counts against the limit.
 
-        Compiled code does not count, so that a limit leaves both builds the same room. The view and each fork share
-        those pages, and the system can drop them at any time.
+        The node's code counts as a fixed amount, so a limit leaves the same room in each build, release and Python.
+        Only pages of libraries are left out for that. The view and each fork share them, and the system can drop them.
         """
-        return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE - self._code_bytes
+        return self._read_memory()[0] - self._uncounted_bytes
 
     @property
     def spare_memory_bytes(self) -> int | None:
