@@ -27,6 +27,7 @@ def test_the_race_fails_without_the_lock(monkeypatch):
 
 
 @pytest.mark.faults
+@pytest.mark.interpreted
 def test_the_race_fails_if_a_key_goes_straight_to_the_home_of_its_business_id(monkeypatch):
     monkeypatch.setattr(OfStart, "choose", OfBusinessId.choose)
 

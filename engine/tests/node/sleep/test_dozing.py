@@ -216,10 +216,16 @@ def test_a_search_is_not_given_as_work(node):
     node.allow_dozing(3)
     node.wait_for_doze()
 
-    with node.client() as client:
-        client.request("GET", "processes").raise_for_status()
+    # On a busy machine, the view starts so slowly that its start is the reason by the time that the search has ended.
+    reasons = set()
+    with node.client() as client, ThreadPoolExecutor() as pool:
+        searching = pool.submit(client.request, "GET", "processes")
+        while not searching.done():
+            reasons.add(node.watch("sleep")["reason"])
 
-    assert node.watch("sleep")["reason"] == Obstacle.SEARCH
+    assert searching.result().is_success
+    assert Obstacle.SEARCH in reasons
+    assert Obstacle.WORK not in reasons
 
 
 def test_a_lists_question_is_not_given_as_work(node):

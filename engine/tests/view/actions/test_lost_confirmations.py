@@ -16,11 +16,14 @@ DYING = """
 import os
 from flowplane_engine.__main__ import main
 from flowplane_engine.node.gateway.calls.variable_changes import change_variables
+from flowplane_engine.support.replies import Reply
 write = change_variables.handler
-async def change(partition, request):
-    if {is_written}:
-        await write(partition, request)
+async def die(written):
+    if written:
+        await written
     os.kill(os.getpid(), 9)
+def change(partition, request):
+    return Reply(die({is_written} and write(partition, request)), None)
 object.__setattr__(change_variables, "handler", change)
 main()
 """
