@@ -20,6 +20,11 @@ export class JavaClass {
   // An application's own map, such as Camunda's VariableMapImpl, says so in its name.
   get isOfApplication() { return !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
 
+  get hasPartOfApplication() {
+    const parts = [...this.parameters, ...this.members.values()].filter((part) => part.name !== SCRIPT_MARK[1].name);
+    return this.isOfApplication || /^\[+L(?!java\.)/.test(this.name) || parts.some((part) => part.hasPartOfApplication);
+  }
+
   // How a set or a map of this class lists its entries.
   get order() {
     if (/^java\.util\.(HashMap|HashSet|Set)$/.test(this.name)) return "hash";

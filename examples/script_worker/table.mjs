@@ -2,6 +2,7 @@
 import { JavaException } from "./errors.mjs";
 import { realm } from "./realm.mjs";
 import { Unsupported } from "./unsupported.mjs";
+import { guesses, haveSameKey } from "./guesses.mjs";
 import { areEqual, identify, nameSingleClass } from "./values.mjs";
 
 // `digits` has a Long key as it was stored, which JavaScript may have rounded.
@@ -33,7 +34,10 @@ export class Table {
 
   find(key) {
     const id = identify(key);
-    return this.#entries.get(id ?? key) ?? (id ? undefined : this.#entries.values().find((entry) => areEqual(key, entry.key)));
+    if (this.#entries.has(id ?? key)) return this.#entries.get(id ?? key);
+    if (id === null) return this.#entries.values().find((entry) => areEqual(key, entry.key));
+    if (!guesses.areMade || key === null || nameSingleClass(key) === this.firstKeyClass) return undefined;
+    return this.#entries.values().find((entry) => haveSameKey(key, entry.key));
   }
 
   add(entry) {

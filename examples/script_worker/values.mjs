@@ -1,5 +1,6 @@
 // The single values of Java in a script, their classes, and Java's `equals`.
 import { STRING } from "./classes.mjs";
+import { guesses, haveSameJson } from "./guesses.mjs";
 import { nameNumberClass, toPlain } from "./numbers.mjs";
 import { findJava, JavaObject } from "./objects.mjs";
 import { Unsupported } from "./unsupported.mjs";
@@ -44,5 +45,6 @@ export function identify(value) {
 export function areEqual(one, other) {
   if (one === other) return true;
   const id = identify(one);
-  return id === null ? findJava(one)?.equals?.(other) ?? false : id === identify(other);
+  if (id === null) return findJava(one)?.equals?.(other) ?? false;
+  return id === identify(other) || (guesses.areMade && haveSameJson(one, other));
 }

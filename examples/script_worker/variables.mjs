@@ -2,6 +2,7 @@
 import { Variables } from "camunda-external-task-client-js";
 import { readClass } from "./classes.mjs";
 import { JavaDate } from "./dates.mjs";
+import { guesses } from "./guesses.mjs";
 import { inferClass, MAX_CLASS_LENGTH } from "./inference.mjs";
 import { readJson, writeJson } from "./json.mjs";
 import { makeNumber, nameNumberClass, toJava, toPlain } from "./numbers.mjs";
@@ -32,6 +33,7 @@ export class TaskVariables {
   constructor(fetched) {
     this.#fetched = new Map(Object.entries(fetched));
     this.names = [...this.#fetched.keys()];
+    guesses.areMade = false;
   }
 
   has(name) { return this.#setValues.has(name) || this.#fetched.has(name); }
@@ -72,17 +74,23 @@ export class TaskVariables {
 
   #read({ type, value, valueInfo }) {
     if (value === null) return null;
+    const objectType = readClass(valueInfo?.exactTypeName ?? valueInfo?.objectTypeName ?? "");
+    guesses.areMade ||= valueInfo?.hasGuessedClasses === true || objectType.hasPartOfApplication;
     if (type === "Date") return new JavaDate(value).facade;
     if (type === "Json") return new JsonNode(readJson(value)).facade;
-    if (type === "Object") return readJson(value, readClass(valueInfo.exactTypeName ?? valueInfo.objectTypeName ?? ""));
+    if (type === "Object") return readJson(value, objectType);
     return typeof value === "number" ? makeNumber(value, `java.lang.${type}`) : value;
   }
 
   #write(changes, name, value) {
     const java = findJava(value);
     const json = java instanceof JsonNode ? String(value) : writeJson(value);
+    const guessed = guesses.areMade ? { hasGuessedClasses: true } : {};
     if (nameNumberClass(value)) {
-      changes.setTyped(name, { type: nameNumberClass(value).replace("java.lang.", ""), value: toPlain(value) });
+      const type = nameNumberClass(value).replace("java.lang.", "");
+      changes.setTyped(name, { type, value: toPlain(value), valueInfo: guessed });
+    } else if (typeof value === "string") {
+      changes.setTyped(name, { type: "string", value, valueInfo: guessed });
     } else if (value === null || typeof value !== "object") {
       changes.set(name, value);
     } else if (java instanceof JavaDate) {
@@ -95,7 +103,7 @@ export class TaskVariables {
         throw new Unsupported(`The variable ${name} mixes more classes than its type can name.`);
       }
       const names = { objectTypeName: type.write(false), exactTypeName: String(type) };
-      const valueInfo = { ...names, serializationDataFormat: "application/json" };
+      const valueInfo = { ...names, ...guessed, serializationDataFormat: "application/json" };
       changes.setTyped(name, { type: "object", value: json, valueInfo });
     }
   }

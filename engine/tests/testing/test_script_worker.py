@@ -12,6 +12,7 @@ from flowplane_engine.core.imports.documents import Instance
 from flowplane_engine.core.imports.java_variables import convert_variables
 from flowplane_engine.languages.bpmn.camunda7 import script_needs
 from tests.core.imports import sources
+from tests.node.camunda7 import own_classes
 from tests.node.camunda7.client import (
     AS_JSON,
     CATCH_ERROR,
@@ -295,6 +296,21 @@ def test_the_properties_of_an_object_of_an_applications_class_are_its_fields(api
 
     assert (outcome, changed["result"]["value"]) == ("review", "ada!,,true")
     assert changed["user"] == GIVEN["user"] | {"value": '{"id":"ada!","name":null,"type":null}'}
+
+
+def test_the_fields_of_an_applications_class_are_compared_in_their_classes_as_in_camunda_7(api, theirs):
+    script = """
+        execution.setVariable("found", [
+            longs.contains(order.id), longs.contains(order.count), order.ids.contains(seven), byId.get(order.id),
+            order.names.get(seven), uuids.contains(order.reference),
+            days.contains(order.due), days.contains(order.paid),
+        ].join());
+        execution.setVariable("copy", order.id);
+    """
+    expected = [("String", "true,false,true,Ada,Ada,true,true,true"), ("Boolean", True)]
+
+    for engine in (api, theirs):
+        assert list_results(engine, own_classes.GIVEN, script, ["found", "longs.contains(copy)"]) == expected
 
 
 def test_a_script_removes_a_variable_that_its_task_does_not_have_as_in_camunda_7(api, theirs):

@@ -56,9 +56,22 @@ public class Server {
   }
 
   /** A class of an application, whose JSON does not tell the classes of its fields. */
-  public record Order(
-      Long id, Integer count, Short shelf, UUID reference, Date due, Date paid, BigDecimal price, Float share,
-      List<Long> ids, Set<String> tags, Map<Long, String> names, Map<UUID, String> notes, List<Order> parts) {
+  public static class Order {
+    public Long id;
+    public Integer count;
+    public Short shelf;
+    public UUID reference;
+    public Date due;
+    public Date paid;
+    public BigDecimal price;
+    public Float share;
+    public List<Long> ids;
+    public Set<String> tags;
+    public Map<Long, String> names;
+    public Map<UUID, String> notes;
+    public List<Order> parts;
+
+    // A script reads the fields, and an expression the getters.
     public Long getId() { return id; }
     public Integer getCount() { return count; }
     public Short getShelf() { return shelf; }
