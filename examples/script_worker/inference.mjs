@@ -16,29 +16,33 @@ function isEvident(value) {
   return [STRING, "java.lang.Boolean", INTEGER, DOUBLE].includes(nameSingleClass(value));
 }
 
-// Returns the class of a collection, without those of its items.
-function findPlainClass(collection) {
-  const type = findJava(collection)?.type;
-  const usualName = isList(collection) ? "java.util.ArrayList" : "java.util.LinkedHashMap";
-  if (!type) return new JavaClass(usualName, [], new Map([SCRIPT_MARK]));
-  return new JavaClass(type.name === ANY.name ? usualName : type.name);
-}
-
 function readKeyClass(map) {
   return findJava(map)?.keyClass ?? STRING;
 }
 
 class Inference {
   #isThorough;
+  #marksScriptValues;
 
   // A thorough one names each inner collection that differs from a plain list or map, even if its items need no name.
   // That collection then stays what it is when an expression takes it out, as for a multi-instance activity.
-  constructor(isThorough) { this.#isThorough = isThorough; }
+  constructor(isThorough, marksScriptValues) {
+    this.#isThorough = isThorough;
+    this.#marksScriptValues = marksScriptValues;
+  }
+
+  // Returns the class of a collection, without those of its items.
+  #findPlainClass(collection) {
+    const type = findJava(collection)?.type;
+    const usualName = isList(collection) ? "java.util.ArrayList" : "java.util.LinkedHashMap";
+    if (!type) return new JavaClass(usualName, [], new Map(this.#marksScriptValues ? [SCRIPT_MARK] : []));
+    return new JavaClass(type.name === ANY.name ? usualName : type.name);
+  }
 
   // Collections of the same kind can share a class.
   #nameKind(value) {
     if (nameSingleClass(value)) return nameSingleClass(value);
-    const type = findPlainClass(value);
+    const type = this.#findPlainClass(value);
     const details = this.#isThorough || type.isArray ? type.name : "";
     return [isList(value), type.isSet, type.meansScriptValue(false), readKeyClass(value), details].join();
   }
@@ -47,8 +51,8 @@ class Inference {
     if (value === null || value === undefined) return true;
     const single = nameSingleClass(value);
     if (single) return type.name === single || (isEvident(value) && !KNOWN.test(type.name));
-    const own = findPlainClass(value);
-    const isOfScript = !findJava(value);
+    const own = this.#findPlainClass(value);
+    const isOfScript = this.#marksScriptValues && !findJava(value);
     if (type.meansScriptValue(isInScriptValue) !== isOfScript) return false;
     if (type.isSet !== own.isSet || type.isArray !== own.isArray) return false;
     if (!isList(value) && readKeyClass(value) !== type.keyName) return false;
@@ -65,7 +69,7 @@ class Inference {
     if (declared && fitsAll(declared)) return declared;
     if (new Set(present.map((value) => this.#nameKind(value))).size !== 1) return fitsAll(ANY) ? ANY : null;
     if (nameSingleClass(present[0])) return new JavaClass(nameSingleClass(present[0]));
-    const plain = findPlainClass(present[0]);
+    const plain = this.#findPlainClass(present[0]);
     if ((plain.isArray && plain.findItem(0).name !== ANY.name) || fitsAll(plain)) return plain;
     return this.#inferWithItems(present, plain);
   }
@@ -88,6 +92,11 @@ class Inference {
 
 // The value must be one that `writeJson` accepts.
 export function inferClass(value) {
-  const thorough = new Inference(true).infer([value], false);
-  return String(thorough).length <= MAX_CLASS_LENGTH ? thorough : new Inference(false).infer([value], false);
+  let type;
+  // Each of these gives a shorter name than the one before it.
+  for (const inference of [new Inference(true, true), new Inference(false, true), new Inference(false, false)]) {
+    type = inference.infer([value], false);
+    if (String(type).length <= MAX_CLASS_LENGTH) break;
+  }
+  return type;
 }

@@ -313,6 +313,13 @@ def test_the_fields_of_an_applications_class_are_compared_in_their_classes_as_in
         assert list_results(engine, own_classes.GIVEN, script, ["found", "longs.contains(copy)"]) == expected
 
 
+def test_a_script_adds_many_objects_of_its_own_to_a_list_of_other_items(api):
+    outcome, changed = run(api, "for (var id = 0; id < 100; id++) names.add({ id: id }); null")
+
+    assert outcome == "review"
+    assert json.loads(changed["names"]["value"]) == ["a", "b", *({"id": it} for it in range(100))]
+
+
 def test_a_script_removes_a_variable_that_its_task_does_not_have_as_in_camunda_7(api, theirs):
     script = """
         execution.removeVariable("missing");

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.execution.calls import find_inherited_id
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason, Step
+from flowplane_engine.core.state.formats import GUESSES_FORMAT
 from flowplane_engine.core.tasks.user_tasks import decode_headers, prepare_headers
 from flowplane_engine.core.variables.juel_host import encode_stored
 from flowplane_engine.languages.bpmn.graph import EventType
@@ -18,6 +19,7 @@ from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import JuelExpression, Stored, list_items
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split_list
+from flowplane_engine.languages.variable_types import GUESS_MARK
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -127,7 +129,8 @@ def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: 
     event = instance.element.event
     assert event is not None
     name = event.name.evaluate(step.context, "string")
-    payload = encode_stored(step.read_transfers(settings.passed))
+    passed = step.read_transfers(settings.passed)
+    payload = encode_stored({name: admit_guess(tokens, value) for name, value in passed.items()})
     message = ""
     if settings.error_message is not None:
         message = settings.error_message.evaluate_text(step.context) or ""
@@ -151,6 +154,13 @@ def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: 
 
 
 # Multi-instance activities --------------------------------------------------------------------------------------------
+
+
+def admit_guess(tokens: Tokens, value: Stored) -> Stored:
+    """Return a value that is kept outside a scope. See `Tokens.write`, which does the same for variables."""
+    if value.type.endswith(GUESS_MARK) and not tokens.can_use_format(GUESSES_FORMAT):
+        return Stored(value.json, value.type.removesuffix(GUESS_MARK))
+    return value
 
 
 def read_items(loop: Loop, settings: Settings, context: Context) -> list[Stored]:

@@ -131,7 +131,10 @@ def list_changes(variable: Variable) -> Iterator[str]:
     subject = f"The Java object {variable.name!r}"
     classes = str((variable.value_info or {}).get("objectTypeName") or "")
     if read_object_type(OBJECT + classes).has_own_class:
-        yield f"{subject} has a class of your own. Expressions read its JSON as a map, and cannot call its methods."
+        yield (
+            f"{subject} has a class of your own, which a cluster reads as a map. Its JSON does not tell a Date from a "
+            "text or a number, so check each decision in FEEL and each script that uses such a field."
+        )
     if variable.deserialized is None:
         return
     yield f"{subject} becomes JSON."

@@ -54,10 +54,12 @@ def find_type_changes(
         after = before
         if given is not None:
             after = given.get(name, "")
-            if after != before and after.startswith("Object:") and after == hide_members(before):
+            if _hides_classes(after, before):
                 # Java's client sends back the name that it got, without the classes that no such name can give.
-                is_unchanged = _is_same_json(open_scopes.read_fields(scope)[name], raw)
-                after = before if is_unchanged else after + GUESS_MARK
+                if _is_same_json(open_scopes.read_fields(scope)[name], raw):
+                    after = before
+                elif after.startswith("Object:"):
+                    after += GUESS_MARK
         elif before.startswith("Object:"):
             old = bytes(open_scopes.read_fields(scope)[name])
             if not keeps_type(old, bytes(raw), before):
@@ -67,6 +69,11 @@ def find_type_changes(
         if after != before:
             changes[name] = after
     return changes
+
+
+def _hides_classes(given: str, stored: str) -> bool:
+    is_vague = stored.endswith(GUESS_MARK) or "java.lang.Object" in given
+    return is_vague and given != stored and given == hide_members(stored)
 
 
 def _is_same_json(old: msgspec.Raw, new: msgspec.Raw) -> bool:

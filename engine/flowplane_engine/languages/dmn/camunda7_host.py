@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias
 
 from flowplane_engine.languages.dmn.camunda7_values import to_java
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel import Host, JuelExpression, Stored
 from flowplane_engine.languages.juel.host import NO_EXECUTION
+from flowplane_engine.languages.juel.object_types import has_guessed_classes
 from flowplane_engine.languages.juel.stored import load, store
 
 if TYPE_CHECKING:
@@ -23,8 +24,13 @@ def supply(value: Any, type_ref: str, formula: object, context: Context) -> Supp
     """Return what gives JUEL the value that a formula has just had."""
     if isinstance(formula, JuelExpression) and not type_ref:
         stored = formula.evaluate_stored(context)
-        return cache(lambda: load(stored))
+        return partial(_give, cache(lambda: load(stored)), has_guessed_classes(stored.type), context)
     return lambda: to_java(value, type_ref, context)
+
+
+def _give(read: Supplier, is_guessed: bool, context: Context) -> Any:
+    context.guesses_classes |= is_guessed
+    return read()
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +58,7 @@ class DecisionHost:
         if is_local:
             self._refuse()
         if name in self.added:
+            self.context.guesses_classes = False
             return store(self.added[name](), self.context)
         if self.caller is not None:
             return self.caller.get_variable(name, is_local=False)

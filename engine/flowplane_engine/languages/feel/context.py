@@ -71,7 +71,7 @@ class Context:
         self.notes: list[str] = []
         # The `Host` of JUEL, through which its expressions reach the running instance.
         self.host: Any = None
-        # Whether JUEL has read a value from an application's own class. See `juel.guesses`.
+        # Whether the values that JUEL has just evaluated come from an application's own class. See `juel.guesses`.
         self.guesses_classes = False
         # The element instance, if there is one, whose process instance FEEL reads as `camunda.processInstance`.
         self.instance: Any = None

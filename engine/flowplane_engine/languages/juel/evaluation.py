@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, Final
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.coercion import refuse_conversion, to_boolean, to_text, to_whole
 from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import MISSING, Run
 from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
+from flowplane_engine.languages.juel.methods.typed_values import TYPED_GETTERS
 from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
 from flowplane_engine.languages.juel.syntax import Kind, Node
 from flowplane_engine.languages.juel.values import Owner, name_type
+
+# These give a part of their receiver or a variable. Every other method has a result of a known class.
+_PASSING_METHODS: Final = frozenset(
+    {"get", "getOrDefault", "keySet", "values", "getValue", "getVariable", "getVariableLocal", *TYPED_GETTERS}
+)
 
 
 class MissingVariable(EvaluationError):
@@ -19,37 +26,71 @@ class MissingVariable(EvaluationError):
 
 
 def evaluate(node: Node, run: Run) -> Any:
-    """Return the value of a part of an expression."""
-    run.context.spend(1)
+    """Return the value of a part of an expression. The context's `guesses_classes` is then that of this value."""
+    context = run.context
+    context.spend(1)
+    context.guesses_classes = False
     parts = node.parts
     match node.kind:
         case Kind.LITERAL:
             return node.value
         case Kind.NAME:
             return _read_name(node.value, run)
+        case Kind.CHOICE:
+            chosen = parts[1] if to_boolean(evaluate(parts[0], run)) else parts[2]
+            return evaluate(chosen, run)
+        case Kind.PROPERTY:
+            return _evaluate_property(parts[0], parts[1], run)
+    value = _compute(node, run)
+    if node.kind is not Kind.METHOD or node.value not in _PASSING_METHODS:
+        context.guesses_classes = False
+    return value
+
+
+def _compute(node: Node, run: Run) -> Any:
+    parts = node.parts
+    match node.kind:
         case Kind.BINARY if node.value == "&&":
             return to_boolean(evaluate(parts[0], run)) and to_boolean(evaluate(parts[1], run))
         case Kind.BINARY if node.value == "||":
             return to_boolean(evaluate(parts[0], run)) or to_boolean(evaluate(parts[1], run))
         case Kind.BINARY:
-            return apply_binary(node.value, evaluate(parts[0], run), evaluate(parts[1], run), run.context)
+            left, right = _evaluate_operands(parts, run)
+            return apply_binary(node.value, left, right, run.context)
         case Kind.UNARY:
             return apply_unary(node.value, evaluate(parts[0], run), run.context)
-        case Kind.CHOICE:
-            chosen = parts[1] if to_boolean(evaluate(parts[0], run)) else parts[2]
-            return evaluate(chosen, run)
         case Kind.TEMPLATE:
             texts = [to_text(evaluate(part, run), run.context) for part in parts]
             run.context.spend(0, sum(map(len, texts)))
             return "".join(texts)
         case Kind.FUNCTION:
-            return call(run, FUNCTIONS, node.value, None, [evaluate(part, run) for part in parts])
+            return call(run, FUNCTIONS, node.value, None, _evaluate_operands(parts, run))
     receiver = evaluate(parts[0], run)
-    if node.kind is Kind.PROPERTY:
-        return None if receiver is None else _read_property(receiver, evaluate(parts[1], run), run)
     if receiver is None:
         raise EvaluationError(f"{node.value}() cannot be called on null")
-    return call(run, name_type(receiver), node.value, receiver, [evaluate(part, run) for part in parts[1:]])
+    return call(run, name_type(receiver), node.value, receiver, _evaluate_operands(parts[1:], run))
+
+
+def _evaluate_operands(parts: Sequence[Node], run: Run) -> list[Any]:
+    """Return their values. The classes then count as guessed if they did before, or if those of one value are."""
+    is_guessed = run.context.guesses_classes
+    values = []
+    for part in parts:
+        values.append(evaluate(part, run))
+        is_guessed |= run.context.guesses_classes
+    run.context.guesses_classes = is_guessed
+    return values
+
+
+def _evaluate_property(owner: Node, name: Node, run: Run) -> Any:
+    receiver = evaluate(owner, run)
+    if receiver is None:
+        return None
+    is_guessed = run.context.guesses_classes
+    (key,) = _evaluate_operands([name], run)
+    value = _read_property(receiver, key, run)
+    run.context.guesses_classes = is_guessed
+    return value
 
 
 def _read_name(name: str, run: Run) -> Any:

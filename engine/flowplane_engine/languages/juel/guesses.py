@@ -6,6 +6,7 @@ values of different classes are never equal. So if an application compares a fie
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
@@ -20,6 +21,7 @@ from flowplane_engine.languages.juel.value_classes import read_value
 from flowplane_engine.languages.juel.values import Date, Long, Short, has_key, is_whole, name_type
 
 NO_KEY: Final = object()
+_WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _WIDER_NUMBERS: Final = (Long, Short, float)
 
 
@@ -42,7 +44,13 @@ def _read_like(guessed: Any, known: Any) -> Any:
             return Date(read_iso(plain))
     if kind in VALUE_CLASSES:
         converted = read_value(kind, Decimal(repr(plain)) if type(plain) is float else plain)
+        if type(converted) is Decimal and converted == known:
+            # The JSON has been read as a Double, which keeps no zeros at its end.
+            return known
         return converted if name_type(converted) == kind else guessed
+    if type(plain) is str and is_whole(known) and plain == str(int(known)):
+        # JSON writes the keys of a map as texts.
+        return known
     if type(plain) is int and type(known) in _WIDER_NUMBERS:
         return type(known)(plain)
     return guessed
@@ -57,6 +65,8 @@ def find_key(entries: dict[Any, Any], key: Any, context: Context) -> Any:
     if is_whole(key) and key in entries:
         return key
     # JSON writes each key as a text.
+    if type(key) is str and _WHOLE_NUMBER.fullmatch(key) and int(key) in entries:
+        return int(key)
     if is_whole(key) or isinstance(key, UUID | JavaTime | Constant):
         text = str(to_plain(key))
         if text in entries:

@@ -40,7 +40,7 @@ class Run:
     def __init__(self, context: Context, owners: tuple[str, ...]) -> None:
         self.context = context
         self.owners = owners
-        self._values: dict[tuple[str, bool], Any] = {}
+        self._values: dict[tuple[str, bool], tuple[Any, bool]] = {}
 
     @property
     def host(self) -> Host:
@@ -60,8 +60,7 @@ class Run:
             stored = None
         if stored is not None:
             spend_on_texts(self.context, stored.json)
-            if stored.type and has_guessed_classes(stored.type):
-                self.context.guesses_classes = True
+        self.context.guesses_classes = stored is not None and has_guessed_classes(stored.type)
         return stored
 
     def read(self, name: str, *, is_local: bool = False) -> Any:
@@ -71,8 +70,9 @@ class Run:
             stored = self.find(name, is_local=is_local)
             if stored is None:
                 return MISSING
-            self._values[key] = load(stored)
-        return self._values[key]
+            self._values[key] = load(stored), self.context.guesses_classes
+        value, self.context.guesses_classes = self._values[key]
+        return value
 
     def forget(self, name: str) -> None:
         """Drop the decoded value of a variable that has changed."""

@@ -45,8 +45,8 @@ _NOT_EVIDENT: Final = {
 }
 _MAP: Final = re.compile(r"java\.util\.[\w.$]*(Map|Hashtable)")
 _SET: Final = re.compile(r"java\.util\.[\w.$]*Set")
-# Spin's list is the only other class whose items the engine knows.
-_KNOWN_CLASS: Final = re.compile(r"(\[+L)?java\..*|\[+[A-Z]|org\.camunda\.spin\..*|")
+# The engine also knows Spin's list, and `javascript`, with which the example script worker marks a script's objects.
+_KNOWN_CLASS: Final = re.compile(r"(\[+L)?java\..*|\[+[A-Z]|org\.camunda\.spin\..*|javascript|")
 _TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\[{0,32}[\w.$]+;?|\S')
 
 

@@ -35,6 +35,7 @@ from flowplane_engine.languages.juel.values import (
     wrap,
 )
 
+_COMPARISONS: Final = ("==", "!=", "<", "<=", ">", ">=")
 _ARITHMETIC: Final = {"+": operator.add, "-": operator.sub, "*": operator.mul}
 
 
@@ -66,13 +67,12 @@ def apply_unary(sign: str, value: Any, context: Context) -> Any:
 def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
     """Apply an operator that always needs both operands."""
     spend_on_texts(context, left, right)
-    # The operators convert numbers and the other texts themselves.
-    if context.guesses_classes and (isinstance(left, Date | JavaTime) or isinstance(right, Date | JavaTime)):
-        left, right = match_classes(left, right)
-    if sign in ("==", "!="):
-        return _is_equal(left, right, context) == (sign == "==")
-    if sign in ("<", "<=", ">", ">="):
-        return _compare(sign, left, right, context)
+    if sign in _COMPARISONS:
+        return (
+            _compare_guessed(sign, left, right, context)
+            if context.guesses_classes
+            else _test(sign, left, right, context)
+        )
     if left is None and right is None:
         return Long(0)
     has_decimal = Decimal in (type(left), type(right))
@@ -87,6 +87,26 @@ def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
     if has_big_integer:
         return compute_big_integers(sign, to_big_integer(left, context), to_big_integer(right, context))
     return _compute_longs(sign, to_whole(left), to_whole(right))
+
+
+def _test(sign: str, left: Any, right: Any, context: Context) -> bool:
+    if sign in ("==", "!="):
+        return _is_equal(left, right, context) == (sign == "==")
+    return _compare(sign, left, right, context)
+
+
+def _compare_guessed(sign: str, left: Any, right: Any, context: Context) -> bool:
+    types = {type(left), type(right)}
+    if types & {Date, JavaTime}:
+        return _test(sign, *match_classes(left, right), context)
+    result = _test(sign, left, right, context)
+    # Unlike `equals`, an operator also compares a double field with these classes, so both readings are possible.
+    if float in types and types & {Decimal, Float} and result != _test(sign, *match_classes(left, right), context):
+        raise EvaluationError(
+            "the result depends on the class of a fraction inside your own class, which its JSON does not tell: "
+            "write .doubleValue() after the other value"
+        )
+    return result
 
 
 def java_equals(left: Any, right: Any, context: Context) -> bool:
@@ -124,11 +144,18 @@ def _has_entries(entries: dict[Any, Any], wanted: dict[Any, Any], context: Conte
 
 
 def _have_same_items(left: list[Any], right: list[Any], context: Context) -> bool:
-    if context.guesses_classes or any(isinstance(item, list | dict) for item in (*left, *right)):
-        return all(any(java_equals(item, other, context) for other in right) for item in left)
-    context.spend(len(left))
-    spend_on_texts(context, *left, *right)
-    return {(name_type(it), repr(it)) for it in left} == {(name_type(it), repr(it)) for it in right}
+    if not any(isinstance(item, list | dict) for item in (*left, *right)):
+        context.spend(len(left))
+        spend_on_texts(context, *left, *right)
+        if {(name_type(it), repr(it)) for it in left} == {(name_type(it), repr(it)) for it in right}:
+            return True
+        if not context.guesses_classes or set(map(name_type, left)) == set(map(name_type, right)):
+            return False
+    return _has_items(right, left, context) and _has_items(left, right, context)
+
+
+def _has_items(items: list[Any], wanted: list[Any], context: Context) -> bool:
+    return all(any(java_equals(each, item, context) for item in items) for each in wanted)
 
 
 def _is_fraction(value: Any) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any, Final, NamedTuple
@@ -203,7 +204,7 @@ def store_list(items: list[Stored], context: Context) -> Stored:
     stored_type = _OBJECTS["List"]
     if not all(map(_is_evident, items)):
         stored_type = _name_classes(TypedList(list(map(_load_item, items))), context) or stored_type
-    return _mark_result(Stored(json, stored_type), context)
+    return _mark_collection(Stored(json, stored_type), items)
 
 
 def store_map(entries: dict[str, Stored], stored_type: str, context: Context) -> Stored:
@@ -212,7 +213,11 @@ def store_map(entries: dict[str, Stored], stored_type: str, context: Context) ->
     if not all(map(_is_evident, entries.values())):
         loaded = TypedMap({key: _load_item(item) for key, item in entries.items()}, stored_type)
         stored_type = _name_classes(loaded, context) or stored_type
-    return _mark_result(Stored(json, stored_type), context)
+    return _mark_collection(Stored(json, stored_type), entries.values())
+
+
+def _mark_collection(stored: Stored, items: Iterable[Stored]) -> Stored:
+    return mark_as_guessed(stored) if any(has_guessed_classes(item.type) for item in items) else stored
 
 
 def _load_item(item: Stored) -> Any:

@@ -1,9 +1,9 @@
-"""A type is marked as guessed only once no node of an earlier release could give that mark to a client."""
+"""When a type is marked as guessed. No node of an earlier release may give that mark to a client."""
 
 import pytest
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from tests.core.camunda7.build import Camunda7, external, line, parameters
+from tests.core.camunda7.build import Camunda7, external, line, parameters, repeat
 
 
 @pytest.mark.parametrize(("common_format", "value"), [(7, 7), (8, (7, "Integer?"))])
@@ -16,3 +16,24 @@ def test_the_mark_waits_for_the_upgrade_of_all_nodes(common_format, value):
     (job,) = scenario.all_jobs()
     assert scenario.job_variables(job)["id"] == value
     assert (scenario.engine.state.format == 8) == (common_format == 8)
+
+
+def test_the_items_of_a_loop_have_no_mark_during_the_upgrade():
+    scenario = Camunda7(line(external("work", repeat(True))))
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=7))
+    scenario.start({"items": ([{"id": 7}, {"id": 8}], "Object:java.util.ArrayList<com.example.Order>")})
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=8))
+
+    scenario.complete("work")
+
+    (job,) = scenario.all_jobs()
+    assert scenario.job_variables(job)["item"] == {"id": 8}
+
+
+def test_the_object_of_a_script_has_no_guessed_classes():
+    scenario = Camunda7(line(external("work", parameters({"id": "${order.id}"}))))
+
+    scenario.start({"order": ({"id": 7}, 'Object:java.util.LinkedHashMap{"$origin":javascript}')})
+
+    (job,) = scenario.all_jobs()
+    assert scenario.job_variables(job)["id"] == 7

@@ -3,7 +3,7 @@
 import pytest
 from tests.core.camunda7.build import decisions, line, listener, literal, node, parameters, repeat, tag
 from tests.node.camunda7.client import AS_JSON, new_name, typed
-from tests.node.camunda7.own_classes import DUE_MS, GIVEN, java
+from tests.node.camunda7.own_classes import DUE_MS, GIVEN, ORDER_CLASS, java
 
 TRUE_CONDITIONS = [
     "longs.contains(order.id)",
@@ -26,6 +26,11 @@ TRUE_CONDITIONS = [
     "order.names[7] == 'Ada' and order.names.containsKey(seven) and order.names.getOrDefault(8, 'none') == 'none'",
     "order.names == byId and byId == order.names",
     "order.notes[uuid] == 'late'",
+    "order.names.keySet().contains(seven) and longs.containsAll(order.names.keySet())",
+    "order.count gt 1 and !integers.contains(3)",
+    "!longs.contains(order.id.intValue())",
+    "order.price lt prices[0] + 1",
+    "order.price ge prices[0].doubleValue()",
 ]
 
 
@@ -49,8 +54,33 @@ def test_a_field_is_compared_in_its_class(api, name, condition):
     assert read(api, name, show(condition)) == ["is true"]
 
 
-def test_a_step_that_reads_no_such_object_still_tells_a_long_from_an_integer(api, name):
-    assert read(api, name, show("integers.contains(3)")) == ["is false"]
+def test_a_value_beside_a_field_keeps_its_class(api, name):
+    give = node("task", "give", parameters(outputs={"first": "${order.id}", "second": "${integers[0]}"}))
+
+    assert read(api, name, give, show("second.equals(3)")) == ["is false"]
+
+
+@pytest.mark.parametrize("condition", ["order.price ge prices[0]", "order.share == shares[0]"])
+def test_a_comparison_that_depends_on_the_class_of_a_fraction_gives_an_incident(api, ours, name, condition):
+    deploy(api, name, show(condition))
+
+    instance = api.start(name, variables=GIVEN)
+
+    if api is ours:
+        (incident,) = api.get("incident", processInstanceId=instance)
+        assert "write .doubleValue() after the other value" in incident["incidentMessage"]
+    else:
+        assert [task["name"] for task in api.get("task", processInstanceId=instance)] == ["is true"]
+
+
+@pytest.mark.parametrize(
+    ("tags", "expected"), [(list(range(2000)), "is true"), ([0] * 2000, "is false")], ids=["equal", "other"]
+)
+def test_a_field_is_compared_with_a_large_set(api, name, tags, expected):
+    order = java(ORDER_CLASS, {"tags": list(map(str, tags))})
+    labels = java("java.util.HashSet<java.lang.String>", list(map(str, range(2000))))
+
+    assert read(api, name, show("order.tags == labels"), variables={"order": order, "labels": labels}) == [expected]
 
 
 @pytest.mark.parametrize(
@@ -71,7 +101,10 @@ def test_a_copy_of_a_field_is_compared_in_its_class(api, name, value, condition)
     assert read(api, name, give, pass_on, show(condition)) == ["is true"]
 
 
-@pytest.mark.parametrize(("collection", "item", "count"), [("${order.ids}", "item", 2), ("orders", "item.id", 1)])
+@pytest.mark.parametrize(
+    ("collection", "item", "count"),
+    [("${order.ids}", "item", 2), ("orders", "item.id", 1), ("${order.names.keySet()}", "item", 1)],
+)
 def test_the_item_of_a_loop_is_compared_in_its_class(api, name, collection, item, count):
     loop = repeat(False).replace("${items}", collection)
 
