@@ -333,8 +333,8 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "so an unknown property is null, and its text is that of a map. In a text, a field is written as in its JSON. "
-        "An import names each such variable.",
+        "so an unknown property is null, and its text is that of a map. In a text, in FEEL and in a script, a Date "
+        "field is the text or the number that its JSON has. An import names each such variable.",
         reason=_DEPENDS_ON_VALUES,
     )
     FIELD_CLASSES = Unwarned(
