@@ -68,11 +68,8 @@ def apply_binary(sign: str, left: Any, right: Any, context: Context) -> Any:
     """Apply an operator that always needs both operands."""
     spend_on_texts(context, left, right)
     if sign in _COMPARISONS:
-        return (
-            _compare_guessed(sign, left, right, context)
-            if context.guesses_classes
-            else _test(sign, left, right, context)
-        )
+        compare = _compare_guessed if context.guesses_classes else _test
+        return compare(sign, left, right, context)
     if left is None and right is None:
         return Long(0)
     has_decimal = Decimal in (type(left), type(right))
@@ -125,9 +122,6 @@ def java_equals(left: Any, right: Any, context: Context) -> bool:
     if isinstance(left, list):
         return len(left) == len(right) and all(java_equals(a, b, context) for a, b in zip(left, right, strict=True))
     if isinstance(left, dict):
-        # A key that is a number can find its text, and not the reverse.
-        if type(next(iter(right), "")) is str:
-            left, right = right, left
         return len(left) == len(right) and _has_entries(left, right, context)
     if isinstance(left, float | Decimal):
         # NaN equals itself, 0.0 differs from -0.0, and the BigDecimal 1.5 differs from 1.50.
