@@ -5,6 +5,13 @@ const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
 // The classes that Jackson reads as an ArrayList or a LinkedHashMap.
 const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedHashMap))$/;
 
+// The fields of the application's classes, as the running task has them from the cluster variable JAVA_CLASSES.
+const declared = { classes: Object.create(null) };
+
+export function declareClasses(classes = {}) {
+  declared.classes = Object.assign(Object.create(null), classes);
+}
+
 export class JavaClass {
   constructor(name, parameters = [], members = new Map()) {
     this.name = name;
@@ -18,11 +25,12 @@ export class JavaClass {
 
   get isUsual() { return USUAL.test(this.name); }
   // An application's own map, such as Camunda's VariableMapImpl, says so in its name.
-  get isOfApplication() { return !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
+  get isOfApplication() { return this.name in declared.classes || !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
 
-  get hasPartOfApplication() {
-    const parts = [...this.parameters, ...this.members.values()].filter((part) => part.name !== SCRIPT_MARK[1].name);
-    return this.isOfApplication || /^\[+L(?!java\.)/.test(this.name) || parts.some((part) => part.hasPartOfApplication);
+  // Returns the class that the cluster has for a field, or undefined.
+  findField(name) {
+    const fields = declared.classes[this.name] ?? {};
+    return this.members.get(name) ?? (Object.hasOwn(fields, name) ? readClass(fields[name]) : undefined);
   }
 
   // How a set or a map of this class lists its entries.
@@ -52,7 +60,8 @@ export class JavaClass {
 
   // The key of a list's item is a number, and that of a map's is a text.
   findItem(key) {
-    if (this.members.has(String(key))) return this.members.get(String(key));
+    const field = this.findField(String(key));
+    if (field) return field;
     if (this.isArray) {
       const item = this.name.slice(1);
       return new JavaClass(Object.hasOwn(PRIMITIVES, item) ? `java.lang.${PRIMITIVES[item]}` : item.replace(/^L(.*);$/, "$1"));

@@ -1,7 +1,8 @@
 // Java's maps, and the objects of an application's own classes, as Camunda 7 gives them to a script.
 import { ANY, JavaClass, STRING } from "./classes.mjs";
 import { KeySet, Sequence, TableView, writeItem } from "./collections.mjs";
-import { INTEGER, LONG, toPlain } from "./numbers.mjs";
+import { DECLARE, guesses, isEvidentField } from "./guesses.mjs";
+import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, SHORT, toJava, toPlain } from "./numbers.mjs";
 import { findJava, JavaObject, listNames } from "./objects.mjs";
 import { realm } from "./realm.mjs";
 import { makeEntry, throwConcurrentChange } from "./table.mjs";
@@ -178,7 +179,7 @@ export class JavaMap extends JavaObject {
   }
 }
 
-// The worker has only the JSON of such an object. It takes each of its properties for a public field.
+// The worker has only the JSON of such an object. It gives each property a public field, a getter and a setter.
 export class ApplicationObject extends JavaObject {
   static noun = "an object of an application's class";
   static advice = "Read and set its properties one by one.";
@@ -192,13 +193,35 @@ export class ApplicationObject extends JavaObject {
   }
 
   isLacking(name) { return /^((get|is|set)[A-Z]|(equals|hashCode|clone)$)/.test(name); }
-  read(name) { return this.table.find(name) ? this.table.find(name).value : super.read(name); }
   has(name) { return this.table.find(name) !== undefined || super.has(name); }
   equals(other) { return findJava(other) instanceof ApplicationObject && this.refuse("compare", "Compare its properties."); }
   toString() { return realm.isLogging ? this.type.name : super.toString(); }
 
+  #isGuessed({ key, value }) { return !this.type.findField(key) && !isEvidentField(value); }
+
+  read(name) {
+    const field = this.table.find(name);
+    if (!field) return this.#findAccessor(name) ?? super.read(name);
+    guesses.areMade ||= this.#isGuessed(field);
+    return field.value;
+  }
+
+  #findAccessor(name) {
+    const [, verb, property] = /^(get|is|set)([A-Z].*)/.exec(name) ?? [];
+    const field = verb && this.table.listInAnyOrder().find(({ key }) => key.toLowerCase() === property.toLowerCase());
+    if (!field) return undefined;
+    if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
+    if (this.#isGuessed(field)) throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
+    return () => field.value;
+  }
+
   write(name, value) {
     const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`, "Set a variable of its own.");
-    field.value = value;
+    const className = this.type.findField(name)?.name;
+    const isNumber = typeof toPlain(value) === "number" && [SHORT, INTEGER, LONG, FLOAT, DOUBLE].includes(className);
+    if (isNumber && !Number.isInteger(toPlain(value)) && ![FLOAT, DOUBLE].includes(className)) {
+      throw new TypeError(`The field ${name} is a ${className}, and cannot hold ${toPlain(value)}.`);
+    }
+    field.value = isNumber ? makeNumber(toPlain(value), className) : value;
   }
 }

@@ -1,5 +1,6 @@
 // JavaScript's operators and statements for Java's numbers and objects. `rewriting.mjs` makes a script call them.
 import { checkCaught } from "./errors.mjs";
+import { checkOperands } from "./guesses.mjs";
 import { classify, toDouble, toPlain } from "./numbers.mjs";
 import { findJava } from "./objects.mjs";
 import { runWithFlag } from "./realm.mjs";
@@ -23,10 +24,15 @@ const BINARY = {
   "!=": (left, right) => left != right,
   "===": (left, right) => left === right,
   "!==": (left, right) => left !== right,
+  "<": (left, right) => left < right,
+  "<=": (left, right) => left <= right,
+  ">": (left, right) => left > right,
+  ">=": (left, right) => left >= right,
   instanceof: isInstance,
 };
 
 function apply(operator, left, right) {
+  if (operator !== "+") checkOperands([left, right]);
   return classify(BINARY[operator](toPlain(left), toPlain(right)), left, right);
 }
 

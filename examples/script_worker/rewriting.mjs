@@ -5,7 +5,7 @@ import { parse } from "acorn";
 export const OPERATORS = "__operators";
 
 const ARITHMETIC = ["+", "-", "*", "/", "%", "**"];
-const COMPARISONS = ["==", "!=", "===", "!==", "instanceof"];
+const COMPARISONS = ["==", "!=", "===", "!==", "<", "<=", ">", ">=", "instanceof"];
 // The part of each node of which only the value counts.
 const TESTS = {
   IfStatement: "test",

@@ -1,8 +1,8 @@
 // The entries of a map or a set, which finds a key by Java's `equals` and lists them in Java's order.
 import { JavaException } from "./errors.mjs";
+import { guesses, haveSameKey } from "./guesses.mjs";
 import { realm } from "./realm.mjs";
 import { Unsupported } from "./unsupported.mjs";
-import { guesses, haveSameKey } from "./guesses.mjs";
 import { areEqual, identify, nameSingleClass } from "./values.mjs";
 
 // `digits` has a Long key as it was stored, which JavaScript may have rounded.

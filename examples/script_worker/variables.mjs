@@ -1,6 +1,6 @@
 // Converts between Camunda 7's typed variables and a script's values.
 import { Variables } from "camunda-external-task-client-js";
-import { readClass } from "./classes.mjs";
+import { declareClasses, readClass } from "./classes.mjs";
 import { JavaDate } from "./dates.mjs";
 import { guesses } from "./guesses.mjs";
 import { inferClass, MAX_CLASS_LENGTH } from "./inference.mjs";
@@ -30,10 +30,11 @@ export class TaskVariables {
   // What will be stored for each of those.
   #storedValues = new Map();
 
-  constructor(fetched) {
+  constructor(fetched, classes) {
     this.#fetched = new Map(Object.entries(fetched));
     this.names = [...this.#fetched.keys()];
     guesses.areMade = false;
+    declareClasses(classes);
   }
 
   has(name) { return this.#setValues.has(name) || this.#fetched.has(name); }
@@ -74,11 +75,10 @@ export class TaskVariables {
 
   #read({ type, value, valueInfo }) {
     if (value === null) return null;
-    const objectType = readClass(valueInfo?.exactTypeName ?? valueInfo?.objectTypeName ?? "");
-    guesses.areMade ||= valueInfo?.hasGuessedClasses === true || objectType.hasPartOfApplication;
+    guesses.areMade ||= valueInfo?.hasGuessedClasses === true;
     if (type === "Date") return new JavaDate(value).facade;
     if (type === "Json") return new JsonNode(readJson(value)).facade;
-    if (type === "Object") return readJson(value, objectType);
+    if (type === "Object") return readJson(value, readClass(valueInfo.exactTypeName ?? valueInfo.objectTypeName ?? ""));
     return typeof value === "number" ? makeNumber(value, `java.lang.${type}`) : value;
   }
 

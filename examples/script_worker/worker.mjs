@@ -14,7 +14,7 @@ if (!address || !Number.isInteger(timeout) || timeout < 1) {
 
 // Returns the request that reports the script's outcome.
 function execute(task, service) {
-  const variables = new TaskVariables(task.rawVariables);
+  const variables = new TaskVariables(task.rawVariables, task.javaClasses);
   try {
     runScript(task, variables, timeout);
   } catch (error) {

@@ -98,6 +98,7 @@ from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.dmn.camunda7_values import read_dates, select_typed
 from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, decode_json
+from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 from flowplane_engine.languages.variable_types import detach_types
 
@@ -634,8 +635,10 @@ class Engine:
         self._execution.last_process_id = decision.id
         variables, types = detach_types(variables)
         zone = select_zone(decision, self.state.controls.time_zone)
-        given = read_dates(decode_json(variables), types or {}, zone, has_opaque=decision.file.is_camunda7)
-        context = Context(given, self.state.now, self.state.cluster_variables.platform, zone)
+        platform = self.state.cluster_variables.platform
+        has_opaque = decision.file.is_camunda7
+        given = read_dates(decode_json(variables), types or {}, zone, find_classes(platform), has_opaque=has_opaque)
+        context = Context(given, self.state.now, platform, zone)
         evaluation = evaluate(decision, context, select_typed(variables, types or {}))
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 

@@ -32,7 +32,7 @@ REFUSED_SCRIPTS = {
     "for (var key in tags) {}": "list the properties of a Java collection",
     "for (var key in user) {}": "list the properties of an object",
     "user.other = 1": "add the property other",
-    "user.getId()": "member getId",
+    "user.getAge()": "member getAge",
     "order.keySet().length": "Use size()",
     "order.keySet()[0]": "member 0 of",
     "queue.length": "Use size()",

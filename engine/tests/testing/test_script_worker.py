@@ -94,13 +94,13 @@ def api(flowplane_url, folder):
         worker.kill()
 
 
-def run(api, script):
+def run(api, script, given=GIVEN):
     """Return the next user task or the incident's message, and the variables that have changed."""
     name = new_name()
     settings = 'scriptFormat="JavaScript" camunda:resultVariable="result"'
     task = step("scriptTask", "work", settings, f"<script>{escape(script)}</script>")
     api.deploy(model(name, task, REVIEW, extra=CATCH_ERROR))
-    instance = api.start(name, "A-1", GIVEN)
+    instance = api.start(name, "A-1", given)
     wait_until(lambda: not api.get("external-task", processInstanceId=instance, withRetriesLeft=True))
     tasks = [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=instance)]
     (outcome,) = tasks + [it["incidentMessage"] for it in api.get("incident", processInstanceId=instance)]
@@ -110,7 +110,7 @@ def run(api, script):
         if variable["valueInfo"].get("serializationDataFormat") == "application/x-java-serialized-object":
             value = api.get(f"process-instance/{instance}/variables/{name}")["value"]
             variable["value"] = json.dumps(value, separators=(",", ":"))
-    return outcome, {name: it for name, it in variables.items() if it != GIVEN.get(name)}
+    return outcome, {name: it for name, it in variables.items() if it != given.get(name)}
 
 
 def test_a_script_reads_and_writes_typed_variables(api):
@@ -311,6 +311,33 @@ def test_the_fields_of_an_applications_class_are_compared_in_their_classes_as_in
 
     for engine in (api, theirs):
         assert list_results(engine, own_classes.GIVEN, script, ["found", "longs.contains(copy)"]) == expected
+
+
+def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(api, theirs):
+    script = """
+        execution.setVariable("found", [
+            longs.contains(invoice.getId()), longs.contains(invoice.getCount()), invoice.getDue() < later,
+            invoice.getDue().before(later), invoice.getNames().get(seven), invoice.getTags().contains("a"),
+            invoice.getParts().get(0).getDue().getTime(), uuids.contains(invoice.getReference()),
+        ].join());
+        execution.setVariable("id", invoice.getId());
+        execution.setVariable("part", invoice.getParts().get(0));
+        invoice.setId(8);
+    """
+    expressions = ["found", "id", "longs.contains(part.id)", "longs.indexOf(invoice.id)", "invoice.due == day"]
+    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true"
+    expected = [("String", found), ("Long", 7), ("Boolean", True), ("Integer", 1), ("Boolean", True)]
+
+    with own_classes.declaring(api):
+        for engine in (api, theirs):
+            assert list_results(engine, own_classes.WITH_INVOICE, script, expressions) == expected
+
+
+@pytest.mark.parametrize("script", ["order.getId()", "order.paid < later"])
+def test_a_script_that_depends_on_the_class_of_an_undeclared_field_gets_an_incident(api, script):
+    outcome, _ = run(api, script, own_classes.GIVEN)
+
+    assert "Declare the field's type in the cluster variable JAVA_CLASSES" in outcome
 
 
 def test_a_script_adds_many_objects_of_its_own_to_a_list_of_other_items(api):

@@ -14,6 +14,7 @@ from flowplane_engine.core.records.requests import ClusterVariable, SetClusterVa
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.languages.feel import EvaluationError, decode_json
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, check_classes
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -79,6 +80,12 @@ def _check_new(variable: ClusterVariable, others: list[ClusterVariable]) -> None
         reason = f"A cluster has at most {MAX_VARIABLES:,} cluster variables, with {MAX_TOTAL_BYTES >> 10} kB in all."
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
     try:
-        decode_json(variable.value)
+        value = decode_json(variable.value)
     except EvaluationError as error:
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The value cannot be stored: {error}.") from None
+    if variable.name == VARIABLE_NAME:
+        try:
+            check_classes(value)
+        except ValueError as error:
+            reason = f"{VARIABLE_NAME} declares the classes of a Camunda 7 application, but {error}."
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason) from None

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.execution.calls import find_inherited_id
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason, Step
-from flowplane_engine.core.state.formats import GUESSES_FORMAT
 from flowplane_engine.core.tasks.user_tasks import decode_headers, prepare_headers
 from flowplane_engine.core.variables.juel_host import encode_stored
 from flowplane_engine.languages.bpmn.graph import EventType
@@ -18,8 +17,8 @@ from flowplane_engine.languages.dmn.camunda7_values import read_stored
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import JuelExpression, Stored, list_items
+from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split_list
-from flowplane_engine.languages.variable_types import GUESS_MARK
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -90,7 +89,7 @@ def read_decision_variables(context: Context, zone: str, *, has_opaque: bool) ->
         stored = host.get_variable(name, is_local=False)
         assert stored is not None
         context.spend(1 + len(stored.json) // 20)
-        return read_stored(stored, zone, has_opaque=has_opaque)
+        return read_stored(stored, zone, find_classes(context.platform), has_opaque=has_opaque)
 
     context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 
@@ -130,7 +129,7 @@ def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: 
     assert event is not None
     name = event.name.evaluate(step.context, "string")
     passed = step.read_transfers(settings.passed)
-    payload = encode_stored({name: admit_guess(tokens, value) for name, value in passed.items()})
+    payload = encode_stored({name: _admit(tokens, value) for name, value in passed.items()})
     message = ""
     if settings.error_message is not None:
         message = settings.error_message.evaluate_text(step.context) or ""
@@ -156,14 +155,12 @@ def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: 
 # Multi-instance activities --------------------------------------------------------------------------------------------
 
 
-def admit_guess(tokens: Tokens, value: Stored) -> Stored:
-    """Return a value that is kept outside a scope. See `Tokens.write`, which does the same for variables."""
-    if value.type.endswith(GUESS_MARK) and not tokens.can_use_format(GUESSES_FORMAT):
-        return Stored(value.json, value.type.removesuffix(GUESS_MARK))
-    return value
+def _admit(tokens: Tokens, value: Stored) -> Stored:
+    """Return a value that is kept outside a scope, and so does not pass `Tokens.write`."""
+    return Stored(value.json, tokens.admit_type(value.type))
 
 
-def read_items(loop: Loop, settings: Settings, context: Context) -> list[Stored]:
+def read_items(tokens: Tokens, loop: Loop, settings: Settings, context: Context) -> list[Stored]:
     """Evaluate a loop's items, and set its counters."""
     host: JuelHost = context.host
     expression = loop.items
@@ -180,7 +177,7 @@ def read_items(loop: Loop, settings: Settings, context: Context) -> list[Stored]
             collection = expression.evaluate_stored(context)
         if collection is None or not collection.json.startswith(b"["):
             raise EvaluationError(f"The collection {expression.text!r} is missing, or is not a list.")
-        items = list_items(collection)
+        items = [_admit(tokens, item) for item in list_items(collection, find_classes(context.platform))]
     context.spend(0, sum(len(item.type) + len(',[,""]') for item in items))
     host.set_variable("nrOfInstances", Stored(join(len(items))), is_local=True)
     for name, value in _count_items(loop, len(items), 0).items():

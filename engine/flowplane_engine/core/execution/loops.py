@@ -41,8 +41,8 @@ class Loops:
             values = element.loop.items.evaluate(context, "list")
             items = encode_json(values)
         else:
-            values = camunda7.read_items(element.loop, element.camunda7, context)
-            items = camunda7.encode_items([camunda7.admit_guess(self._tokens, it) for it in values])
+            values = camunda7.read_items(self._tokens, element.loop, element.camunda7, context)
+            items = camunda7.encode_items(values)
         self._tokens.budgets.require_growth(instance, len(items) + ITEM_BYTES * len(values))
         return partial(self._start, instance, items)
 

@@ -202,7 +202,9 @@ class Tokens:
                 types = None
             elif types:
                 require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-                types = self._check_guesses(types)
+                types = {name: self.admit_type(type_name) for name, type_name in types.items()}
+                if any(type_name.endswith(GUESS_MARK) for type_name in types.values()):
+                    require_format(self, GUESSES_FORMAT, GUESSES_FORMAT)
         # Setting a large value again is how a person gives it back to a history that has cut it for space.
         is_repair = source == FROM_CLIENT and len(variables) > _LARGE_WRITE_BYTES
         if len(variables) > MIN_COPIED_BYTES and not is_repair and self.can_use_format(OUTAGES_FORMAT):
@@ -214,14 +216,11 @@ class Tokens:
                 return
         self.emit(VariablesSet(scope_key, variables, source, types or None))
 
-    def _check_guesses(self, types: dict[str, str]) -> dict[str, str]:
-        """Return the types without their marks while an earlier release runs, which would give those to its clients."""
-        if not any(it.endswith(GUESS_MARK) for it in types.values()):
-            return types
-        if not self.can_use_format(GUESSES_FORMAT):
-            return {name: it.removesuffix(GUESS_MARK) for name, it in types.items()}
-        require_format(self, GUESSES_FORMAT, GUESSES_FORMAT)
-        return types
+    def admit_type(self, type_name: str) -> str:
+        """Return a type without its mark while an earlier release runs, which would give that to its clients."""
+        if type_name.endswith(GUESS_MARK) and not self.can_use_format(GUESSES_FORMAT):
+            return type_name.removesuffix(GUESS_MARK)
+        return type_name
 
     def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
         """Apply a client's value of a scope's output collection, and return the variables that are left to write."""

@@ -16,6 +16,7 @@ from flowplane_engine.core.imports.documents import CannotMove, read_time
 from flowplane_engine.core.imports.java_variables import list_changes
 from flowplane_engine.core.imports.joins import find_arrived_flows
 from flowplane_engine.core.imports.outline import Outline, Token
+from flowplane_engine.core.imports.own_classes import require_declared_fields
 from flowplane_engine.core.imports.tasks import list_losses, restore_external_task, restore_user_task
 from flowplane_engine.core.imports.timers import restore_schedule
 from flowplane_engine.core.imports.variables import attach_variables, read_counter
@@ -28,6 +29,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import in_zone, write_iso
+from flowplane_engine.languages.juel.own_classes import find_classes
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -108,6 +110,7 @@ class TreeBuilder:
             variables = self._encode(list(token.variables.values()))
             if not has_room(instance, variables):
                 raise CannotMove(f"{token.element.label} sees over {MAX_VISIBLE_BYTES // MEGABYTE} MB of variables.")
+            require_declared_fields(instance, variables, find_classes(self._state.cluster_variables.platform))
             self._tokens.write(instance.key, variables)
         self.warnings.update(it for variable in token.variables.values() for it in list_changes(variable))
         for completed in token.completed:
@@ -176,7 +179,8 @@ class TreeBuilder:
         assert element.loop is not None
         assert element.camunda7 is not None
         try:
-            items = read_items(element.loop, element.camunda7, JuelStep(self._tokens, instance).context)
+            context = JuelStep(self._tokens, instance).context
+            items = read_items(self._tokens, element.loop, element.camunda7, context)
         except EvaluationError as error:
             raise CannotMove(f"The collection of {element.label} cannot be read: {error}") from None
         if len(items) < total:

@@ -11,6 +11,7 @@ from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.warnings import WarningCode
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -76,6 +77,8 @@ def drop_provided(
         warnings = (warning for warning in warnings if warning.code is not WarningCode.NO_TIME_ZONE)
     if platform is None:
         return list(warnings)
+    if VARIABLE_NAME in platform["vars"]["env"]:
+        warnings = (warning for warning in warnings if warning.code is not WarningCode.UNDECLARED_FIELD)
     scopes = {"", *(f".{scope}" for scope in platform["vars"])}
     paths = tuple(f".{scope}.{name}." for scope, values in platform["vars"].items() for name in values)
 

@@ -13,6 +13,7 @@ from flowplane_engine.languages.feel.values import is_in
 from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.object_types import OBJECT
+from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.juel.stored import load
 
 
@@ -82,7 +83,8 @@ class JuelFormula(JuelExpression):
         if expected:
             return super().evaluate(context, *expected)
         stored = self.evaluate_stored(context)
+        classes = find_classes(context.platform)
         # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
         if self.type_ref == "string" and stored.type.startswith(OBJECT) and stored.json != b"null":
-            return to_text(load(stored), context)
-        return read_stored(stored, context.zone, has_opaque=self.is_input)
+            return to_text(load(stored, classes), context)
+        return read_stored(stored, context.zone, classes, has_opaque=self.is_input)

@@ -18,8 +18,9 @@ from flowplane_engine.languages.feel import (
 )
 from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.juel import Stored
-from flowplane_engine.languages.juel.moments import read_iso
-from flowplane_engine.languages.juel.object_types import CLASSES, ObjectType, read_object_type
+from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
+from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectType, read_object_type
+from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.local_times import to_local
 from flowplane_engine.languages.variable_json import split
@@ -47,13 +48,13 @@ def write_date(value: Any, zone: str) -> str:
 
 
 def read_dates(
-    variables: Mapping[str, Any], types: Mapping[str, str], zone: str, *, has_opaque: bool
+    variables: Mapping[str, Any], types: Mapping[str, str], zone: str, classes: OwnClasses, *, has_opaque: bool
 ) -> dict[str, Any]:
     """Return the variables for a decision, in which each Date is a date and time of FEEL."""
     values = dict(variables)
     for name, stored_type in types.items():
         if name in values:
-            values[name] = _apply_type(values[name], stored_type, zone, has_opaque)
+            values[name] = _apply_type(values[name], stored_type, zone, classes, has_opaque)
     return values
 
 
@@ -64,26 +65,29 @@ def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored
     return {name: Stored(bytes(json), types[name]) for name, json in split(variables).items() if name in types}
 
 
-def read_stored(stored: Stored, zone: str, *, has_opaque: bool) -> Any:
+def read_stored(stored: Stored, zone: str, classes: OwnClasses, *, has_opaque: bool) -> Any:
     """Return a variable as FEEL in a decision sees it. `has_opaque` is as for `read_objects`."""
-    return _apply_type(decode_json(stored.json), stored.type, zone, has_opaque)
+    return _apply_type(decode_json(stored.json), stored.type, zone, classes, has_opaque)
 
 
-def _apply_type(value: Any, stored_type: str, zone: str, has_opaque: bool) -> Any:
-    value = read_objects(value, stored_type, has_opaque=has_opaque)
-    if stored_type == "Date":
-        return _find_dates(value, _DATE, zone)
-    return _find_dates(value, read_object_type(stored_type), zone) if _DATE.name in stored_type else value
+def _apply_type(value: Any, stored_type: str, zone: str, classes: OwnClasses, has_opaque: bool) -> Any:
+    value = read_objects(value, stored_type, classes, has_opaque=has_opaque)
+    known = _DATE if stored_type == "Date" else read_object_type(stored_type)
+    if known is _DATE or _DATE.name in stored_type or (classes and known.has_own_class):
+        return _find_dates(value, known, zone, classes)
+    return value
 
 
-def _find_dates(value: Any, known: ObjectType, zone: str) -> Any:
-    if type(value) is str and known.name == _DATE.name:
-        with suppress(ValueError):
-            return read_date(value, zone)
+def _find_dates(value: Any, known: ObjectType, zone: str, classes: OwnClasses) -> Any:
+    if type(value) in (str, int) and known.name == _DATE.name:
+        with suppress(ValueError, OverflowError):
+            return read_date(write_iso(from_millis(value)) if type(value) is int else value, zone)
     if type(value) is list and not known.has_evident_items:
-        return [_find_dates(item, known.find_item(position), zone) for position, item in enumerate(value)]
+        return [_find_dates(item, known.find_item(position), zone, classes) for position, item in enumerate(value)]
     if type(value) is dict and value is not OPAQUE and not known.has_evident_items:
-        return {key: _find_dates(item, known.find_item(key), zone) for key, item in value.items()}
+        return {
+            key: _find_dates(item, find_field(known, key, classes) or ANY, zone, classes) for key, item in value.items()
+        }
     return value
 
 

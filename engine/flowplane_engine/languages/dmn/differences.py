@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Events
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Events, Expressions
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
 
@@ -21,6 +21,10 @@ _MAKES_TIME: Final = re.compile(r'(?:date and time|date|time|duration|now|today)
 _MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
 _WITHOUT_OFFSET: Final = re.compile(r'|null|"[0-9-]+T[0-9:.]+"')
 _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*\(|@"[0-9-]+T')
+_STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
+_PROPERTY: Final = re.compile(r"[\w\]]\.([^\W\d]\w*)")
+_MAKES_DATE: Final = re.compile(r'\b(?:date and time|date|now|today|duration)\s*\(|@"')
+_PART_OF_DATE: Final = re.compile(r"\.(?:year|month|day|weekday|hour|minute)\b")
 _TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
 
 
@@ -45,6 +49,10 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
         yield Decisions.WORD_CHARACTERS.describe()
     if any(it.type_ref == "date" for it in columns) or any(map(_USES_LOCAL_TIME.search, texts)):
         yield Events.TIME_ZONE.describe(noun="dates")
+    code = " ".join(_STRING.sub('""', text) for text in texts)
+    has_dates = _MAKES_DATE.search(code) or any(it.type_ref == "date" for it in columns)
+    if (found := _PROPERTY.search(code)) and (has_dates or _PART_OF_DATE.search(code)):
+        yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(found[1])))
 
 
 def _describe_conversion(column: _Column) -> Iterator[Finding]:

@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.coercion import refuse_conversion, to_boolean, to_text, to_whole
 from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import MISSING, Run
 from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
-from flowplane_engine.languages.juel.methods.typed_values import TYPED_GETTERS
 from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
 from flowplane_engine.languages.juel.syntax import Kind, Node
-from flowplane_engine.languages.juel.values import Owner, name_type
-
-# These give a part of their receiver or a variable. Every other method has a result of a known class.
-_PASSING_METHODS: Final = frozenset(
-    {"get", "getOrDefault", "keySet", "values", "getValue", "getVariable", "getVariableLocal", *TYPED_GETTERS}
-)
+from flowplane_engine.languages.juel.values import Owner, TypedValue, name_type
 
 
 class MissingVariable(EvaluationError):
@@ -41,9 +35,10 @@ def evaluate(node: Node, run: Run) -> Any:
             return evaluate(chosen, run)
         case Kind.PROPERTY:
             return _evaluate_property(parts[0], parts[1], run)
+        case Kind.METHOD:
+            return _call_method(node, run)
     value = _compute(node, run)
-    if node.kind is not Kind.METHOD or node.value not in _PASSING_METHODS:
-        context.guesses_classes = False
+    context.guesses_classes = False
     return value
 
 
@@ -63,12 +58,18 @@ def _compute(node: Node, run: Run) -> Any:
             texts = [to_text(evaluate(part, run), run.context) for part in parts]
             run.context.spend(0, sum(map(len, texts)))
             return "".join(texts)
-        case Kind.FUNCTION:
-            return call(run, FUNCTIONS, node.value, None, _evaluate_operands(parts, run))
-    receiver = evaluate(parts[0], run)
+    return call(run, FUNCTIONS, node.value, None, _evaluate_operands(parts, run))
+
+
+def _call_method(node: Node, run: Run) -> Any:
+    receiver = evaluate(node.parts[0], run)
     if receiver is None:
         raise EvaluationError(f"{node.value}() cannot be called on null")
-    return call(run, name_type(receiver), node.value, receiver, _evaluate_operands(parts[1:], run))
+    value = call(run, name_type(receiver), node.value, receiver, _evaluate_operands(node.parts[1:], run))
+    # Only what holds other values can give one whose class is a guess.
+    if not isinstance(receiver, list | dict | TypedValue | Owner):
+        run.context.guesses_classes = False
+    return value
 
 
 def _evaluate_operands(parts: Sequence[Node], run: Run) -> list[Any]:
@@ -86,11 +87,8 @@ def _evaluate_property(owner: Node, name: Node, run: Run) -> Any:
     receiver = evaluate(owner, run)
     if receiver is None:
         return None
-    is_guessed = run.context.guesses_classes
     (key,) = _evaluate_operands([name], run)
-    value = _read_property(receiver, key, run)
-    run.context.guesses_classes = is_guessed
-    return value
+    return _read_property(receiver, key, run)
 
 
 def _read_name(name: str, run: Run) -> Any:

@@ -13,11 +13,13 @@ from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.evaluation import MissingVariable, evaluate
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.inspection import Inspection
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
 from flowplane_engine.languages.juel.parser import parse
 from flowplane_engine.languages.juel.stored import UNWRAPPED_TYPES, Stored, store, to_feel, type_of
 from flowplane_engine.languages.juel.syntax import JuelSyntaxError, Kind, Node
 
 _MAX_PROBLEMS: Final = 5
+_DECLARE: Final = f". If a field of your own class has another type, declare it in the cluster variable {VARIABLE_NAME}"
 _READ_ONLY: Final = "an expression at this place cannot change anything. Move the change to a listener"
 
 
@@ -114,7 +116,10 @@ class JuelExpression(Expression):
             raise MissingVariable(f"{shorten(self.text)!r}: {missing}") from None
         except (EvaluationError, ValueError, OverflowError, IndexError) as error:
             # Python's own errors are about dates out of range, unreadable JSON, and regular expressions.
-            raise EvaluationError(f"{shorten(self.text)!r}: {shorten(str(error), 500)}") from None
+            reason = shorten(str(error), 500)
+            if context.guesses_classes and VARIABLE_NAME not in reason:
+                reason += _DECLARE
+            raise EvaluationError(f"{shorten(self.text)!r}: {reason}") from None
         except Exception as defect:  # noqa: BLE001 - no expression or value may fail its partition
             raise EvaluationError(explain_failure(repr(shorten(self.text)), defect)) from None
 

@@ -1,7 +1,7 @@
-"""Compares values whose classes are guessed, because they come from an application's own class.
+"""Compares values whose classes are guessed, because they come from a field that nobody has declared (`own_classes`).
 
-The engine cannot load such a class, and its JSON does not tell a Long from an Integer, or a UUID from a text. In Java,
-values of different classes are never equal. So if an application compares a field with a value, they have one class.
+In Java, values of different classes are never equal. So if an application compares a field with a value, they have one
+class.
 """
 
 from __future__ import annotations

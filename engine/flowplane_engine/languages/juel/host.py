@@ -6,8 +6,8 @@ from typing import Any, Final, Protocol
 
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel.coercion import spend_on_texts
-from flowplane_engine.languages.juel.object_types import has_guessed_classes
-from flowplane_engine.languages.juel.stored import Stored, load
+from flowplane_engine.languages.juel.own_classes import find_classes
+from flowplane_engine.languages.juel.stored import Stored, has_guesses, load
 
 MISSING: Final = object()
 NO_EXECUTION: Final = "there is no execution at this place of the model"
@@ -60,7 +60,6 @@ class Run:
             stored = None
         if stored is not None:
             spend_on_texts(self.context, stored.json)
-        self.context.guesses_classes = stored is not None and has_guessed_classes(stored.type)
         return stored
 
     def read(self, name: str, *, is_local: bool = False) -> Any:
@@ -70,9 +69,15 @@ class Run:
             stored = self.find(name, is_local=is_local)
             if stored is None:
                 return MISSING
-            self._values[key] = load(stored), self.context.guesses_classes
+            self._values[key] = self.load(stored), self.context.guesses_classes
         value, self.context.guesses_classes = self._values[key]
         return value
+
+    def load(self, stored: Stored) -> Any:
+        """Return a stored value, and tell the context whether its classes are guessed."""
+        classes = find_classes(self.context.platform)
+        self.context.guesses_classes = has_guesses(stored, classes)
+        return load(stored, classes)
 
     def forget(self, name: str) -> None:
         """Drop the decoded value of a variable that has changed."""

@@ -40,7 +40,9 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
     if kind.startswith("["):
         return _infer_array(ObjectType(kind), present, context, depth + 1)
     if kind not in _USUAL_CLASSES:
-        return ObjectType(CLASSES[kind]) if kind in CLASSES else ANY
+        if kind in CLASSES:
+            return ObjectType(CLASSES[kind])
+        return ObjectType(kind) if _read_class(present[0]).is_own_class else ANY
     names = {_read_class(it).name for it in present} - {ANY.name}
     name = names.pop() if len(names) == 1 else _USUAL_CLASSES[kind]
     keys: tuple[ObjectType, ...] = ()

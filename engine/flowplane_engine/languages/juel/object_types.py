@@ -45,8 +45,8 @@ _NOT_EVIDENT: Final = {
 }
 _MAP: Final = re.compile(r"java\.util\.[\w.$]*(Map|Hashtable)")
 _SET: Final = re.compile(r"java\.util\.[\w.$]*Set")
-# The engine also knows Spin's list, and `javascript`, with which the example script worker marks a script's objects.
-_KNOWN_CLASS: Final = re.compile(r"(\[+L)?java\..*|\[+[A-Z]|org\.camunda\.spin\..*|javascript|")
+# Besides Java's own, these are the collections of Camunda and its scripts, and the example script worker's mark.
+_KNOWN_CLASS: Final = re.compile(r"(java|org\.camunda\.(spin|bpm\.engine)|com\.oracle\.truffle)\..*|javascript|")
 _TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\[{0,32}[\w.$]+;?|\S')
 
 
@@ -91,13 +91,25 @@ class ObjectType:
     def has_evident_items(self) -> bool:
         """Whether the JSON of its keys and items tells all that an expression can observe of them."""
         names_items = self.arguments or self.is_array
-        return not self.key_type and not self.members and not (names_items and self.item.stored_type)
+        has_parts = self.key_type or self.members or self.is_own_class
+        return not has_parts and not (names_items and self.item.stored_type)
+
+    @cached_property
+    def has_other_keys(self) -> bool:
+        """Whether it is a map whose keys are texts here, but not in Java."""
+        is_map = _MAP.fullmatch(self.name) is not None and bool(self.arguments)
+        return is_map and not self.key_type and self.arguments[0].name not in (CLASSES["String"], ANY.name)
+
+    @cached_property
+    def is_own_class(self) -> bool:
+        """Whether it is a class of the application."""
+        return not self.is_array and _KNOWN_CLASS.fullmatch(self.name) is None
 
     @cached_property
     def has_own_class(self) -> bool:
         """Whether it or one of its parts is a class of the application."""
-        parts = (*self.arguments, *self.members.values())
-        return _KNOWN_CLASS.fullmatch(self.name) is None or any(it.has_own_class for it in parts)
+        parts = (self.item,) if self.is_array else self.arguments
+        return self.is_own_class or any(it.has_own_class for it in (*parts, *self.members.values()))
 
     @cached_property
     def stored_type(self) -> str:
@@ -162,11 +174,6 @@ def _read(tokens: list[str], depth: int) -> ObjectType:
 def _expect(tokens: list[str], sign: str) -> None:
     if tokens.pop() != sign:
         raise ValueError(f"The name lacks {sign}.")
-
-
-def has_guessed_classes(stored_type: str) -> bool:
-    """Return whether a value of this type may have other classes in Camunda 7."""
-    return stored_type.endswith(GUESS_MARK) or read_object_type(stored_type).has_own_class
 
 
 def hide_members(stored_type: str) -> str:

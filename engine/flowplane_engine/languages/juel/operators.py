@@ -19,6 +19,7 @@ from flowplane_engine.languages.juel.big_numbers import (
 from flowplane_engine.languages.juel.coercion import spend_on_texts, to_boolean, to_double, to_text, to_units, to_whole
 from flowplane_engine.languages.juel.guesses import find_key, match_classes
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
 from flowplane_engine.languages.juel.values import (
     BigInteger,
     Date,
@@ -101,7 +102,7 @@ def _compare_guessed(sign: str, left: Any, right: Any, context: Context) -> bool
     if float in types and types & {Decimal, Float} and result != _test(sign, *match_classes(left, right), context):
         raise EvaluationError(
             "the result depends on the class of a fraction inside your own class, which its JSON does not tell: "
-            "write .doubleValue() after the other value"
+            f"declare the field in the cluster variable {VARIABLE_NAME}"
         )
     return result
 

@@ -188,6 +188,12 @@ EXAMPLES = {
         line(assign("it", "due", "${dateTime().plusDays(1)}")),
         line(user("it", listener("end", "execution.setVariable('items', S('[]').elements())"))),
     ],
+    Expressions.UNDECLARED_FIELD: [
+        with_input("Due on ${order.due}"),
+        with_input("${order.items[0].price * 3}"),
+        decisions(literal("it", "late", "order.due < now()")),
+        decisions(literal("it", "year", "order.due.year")),
+    ],
     Expressions.CHARACTER_NUMBER: [with_input("${'a/b'.lastIndexOf(47)}")],
     Expressions.JAVA_PATTERN: [with_input(r"${'a'.matches('\\p{javaLowerCase}')}")],
     Expressions.TYPED_VALUE_AS_TEXT: [

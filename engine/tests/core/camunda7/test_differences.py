@@ -49,7 +49,7 @@ COPYING = 'execution.setVariable("b", a)'
 ALIKE = {
     "a script's copy": line(node("scriptTask", "it", tag("script", COPYING), scriptFormat="javascript")),
     "an error's own code": line(external("a"), beside=node("boundaryEvent", "b", ONE_ERROR, attachedToRef="a")),
-    "the id of the instance": with_input("${execution.processInstanceId} ${order.id} ${order.executionId}"),
+    "the id of the instance": with_input("${execution.processInstanceId} ${order.id == order.executionId}"),
     "a task's own variable": line(
         node("userTask", "it", listener("create", "task.setVariableLocal('a', 1)", "task"), repeat(False))
     ),

@@ -19,9 +19,9 @@ def test_the_mark_waits_for_the_upgrade_of_all_nodes(common_format, value):
 
 
 def test_the_items_of_a_loop_have_no_mark_during_the_upgrade():
-    scenario = Camunda7(line(external("work", repeat(True))))
+    scenario = Camunda7(line(external("work", repeat(True).replace("${items}", "${order.items}"))))
     scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=7))
-    scenario.start({"items": ([{"id": 7}, {"id": 8}], "Object:java.util.ArrayList<com.example.Order>")})
+    scenario.start({"order": ({"items": [{"id": 7}, {"id": 8}]}, "Object:com.example.Order")})
     scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=8))
 
     scenario.complete("work")

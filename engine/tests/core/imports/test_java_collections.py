@@ -93,25 +93,6 @@ def test_what_would_change_a_result_is_refused(java):
 
 
 @pytest.mark.parametrize(
-    ("class_name", "json_text", "is_own"),
-    [
-        ("com.shop.Customer", '{"id":7}', True),
-        ("java.util.ArrayList<com.shop.Customer>", '[{"id":7}]', True),
-        ("[Lcom.shop.Customer;", '[{"id":7}]', True),
-        ("java.util.HashMap<java.lang.String,java.lang.Long>", '{"id":7}', False),
-        ("[Ljava.lang.Long;", "[7]", False),
-    ],
-)
-def test_an_object_of_the_applications_own_class_gets_a_warning(class_name, json_text, is_own):
-    details = {"objectTypeName": class_name, "serializationDataFormat": "application/json"}
-
-    staged = stage(variable("value", json_text, "a", type="Object", valueInfo=details))
-
-    assert staged.refusal == ""
-    assert any("class of your own" in it for it in staged.warnings) == is_own
-
-
-@pytest.mark.parametrize(
     ("java", "warnings"),
     [
         (LONGS, ["becomes JSON"]),

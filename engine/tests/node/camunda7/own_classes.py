@@ -1,7 +1,9 @@
-"""An object of a class that the tests' Camunda 7 has, and values of its fields' classes."""
+"""Objects of the classes that the tests' Camunda 7 has, and values of their fields' classes."""
 
 import json
+from contextlib import contextmanager
 
+from tests.core.camunda7.build import line, node
 from tests.node.camunda7.client import AS_JSON, typed
 
 ORDER_CLASS = "camunda7.Server$Order"
@@ -12,7 +14,7 @@ ORDER = {
     "count": 3,
     "shelf": 2,
     "reference": REFERENCE,
-    # Jackson writes a Date as a number by default, and Camunda's Java client writes it as a text.
+    # Jackson writes a Date as a number by default, and as a text if it has a date format.
     "due": DUE_MS,
     "paid": "2030-01-01T09:00:00.000+0100",
     "price": 19.99,
@@ -50,3 +52,62 @@ GIVEN = {
     "labels": java("java.util.HashSet<java.lang.String>", ["a", "b"]),
     "byId": java("java.util.HashMap<java.lang.Long,java.lang.String>", {"7": "Ada"}),
 }
+
+INVOICE_CLASS = "camunda7.Server$Invoice"
+CLASSES = {
+    INVOICE_CLASS: {
+        "id": "long",
+        "count": "int",
+        "reference": "UUID",
+        "due": "java.util.Date",
+        "price": "BigDecimal",
+        "rate": "double",
+        "state": f"{INVOICE_CLASS}$State",
+        "numbers": "long[]",
+        "tags": "Set<String>",
+        "reminders": "List<Date>",
+        "names": "Map<Long, String>",
+        "parts": f"List<? extends {INVOICE_CLASS}>",
+    }
+}
+INVOICE = {
+    "id": 7,
+    "count": 7,
+    "reference": REFERENCE,
+    "due": DUE_MS,
+    "price": 19.99,
+    "rate": 19.99,
+    "state": "OPEN",
+    "numbers": [7, 8],
+    "tags": ["a"],
+    "reminders": [DUE_MS],
+    "names": {"7": "Ada"},
+    "parts": [{"id": 8, "due": "2030-01-01T09:00:00.000+0100", "price": 100}],
+}
+WITH_INVOICE = GIVEN | {"invoice": java(INVOICE_CLASS, INVOICE), "invoices": list_of(INVOICE_CLASS, INVOICE)}
+
+
+@contextmanager
+def declaring(api, classes=CLASSES):
+    """Give a node's cluster the declarations for a while."""
+    url = api.url.replace("/engine-rest", "/view/v1/cluster-variables")
+    api.post(url, name="JAVA_CLASSES", value=json.dumps(classes))
+    try:
+        yield
+    finally:
+        api.post(f"{url}/deletion", name="JAVA_CLASSES")
+
+
+def deploy(api, name, *elements):
+    api.deploy(line(*elements).replace(b'id="process"', f'id="{name}"'.encode()))
+
+
+def show(expression, *content):
+    return node("userTask", "shown", *content, name=f"is ${{{expression}}}")
+
+
+def read(api, name, *elements, variables=WITH_INVOICE):
+    """Return the names of the tasks that a process of these elements reaches."""
+    deploy(api, name, *elements)
+    instance = api.start(name, variables=variables)
+    return [task["name"] for task in api.get("task", processInstanceId=instance)]

@@ -1,9 +1,9 @@
-"""The fields of an application's own class have their classes. In the suite `servers`, Camunda 7 must pass too."""
+"""Fields that nobody has declared are compared in their classes. In the suite `servers`, Camunda 7 must pass too."""
 
 import pytest
-from tests.core.camunda7.build import decisions, line, listener, literal, node, parameters, repeat, tag
+from tests.core.camunda7.build import decisions, listener, literal, node, parameters, repeat, tag
 from tests.node.camunda7.client import AS_JSON, new_name, typed
-from tests.node.camunda7.own_classes import DUE_MS, GIVEN, ORDER_CLASS, java
+from tests.node.camunda7.own_classes import DUE_MS, GIVEN, ORDER_CLASS, deploy, java, read, show
 
 TRUE_CONDITIONS = [
     "longs.contains(order.id)",
@@ -34,21 +34,6 @@ TRUE_CONDITIONS = [
 ]
 
 
-def deploy(api, name, *elements):
-    api.deploy(line(*elements).replace(b'id="process"', f'id="{name}"'.encode()))
-
-
-def show(expression, *content):
-    return node("userTask", "shown", *content, name=f"is ${{{expression}}}")
-
-
-def read(api, name, *elements, variables=GIVEN):
-    """Return the names of the tasks that a process of these elements reaches."""
-    deploy(api, name, *elements)
-    instance = api.start(name, variables=variables)
-    return [task["name"] for task in api.get("task", processInstanceId=instance)]
-
-
 @pytest.mark.parametrize("condition", TRUE_CONDITIONS)
 def test_a_field_is_compared_in_its_class(api, name, condition):
     assert read(api, name, show(condition)) == ["is true"]
@@ -68,7 +53,7 @@ def test_a_comparison_that_depends_on_the_class_of_a_fraction_gives_an_incident(
 
     if api is ours:
         (incident,) = api.get("incident", processInstanceId=instance)
-        assert "write .doubleValue() after the other value" in incident["incidentMessage"]
+        assert "declare the field in the cluster variable JAVA_CLASSES" in incident["incidentMessage"]
     else:
         assert [task["name"] for task in api.get("task", processInstanceId=instance)] == ["is true"]
 

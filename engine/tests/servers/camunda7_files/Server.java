@@ -87,6 +87,38 @@ public class Server {
     public List<Order> getParts() { return parts; }
   }
 
+  /** The tests declare this class to a cluster. As usual in an application, its fields are private. */
+  public static class Invoice {
+    private long id;
+    private int count;
+    private UUID reference;
+    private Date due;
+    private BigDecimal price;
+    private double rate;
+    private State state;
+    private long[] numbers;
+    private Set<String> tags;
+    private List<Date> reminders;
+    private Map<Long, String> names;
+    private List<Invoice> parts;
+
+    public enum State { OPEN, PAID }
+
+    public long getId() { return id; }
+    public int getCount() { return count; }
+    public UUID getReference() { return reference; }
+    public Date getDue() { return due; }
+    public BigDecimal getPrice() { return price; }
+    public double getRate() { return rate; }
+    public State getState() { return state; }
+    public long[] getNumbers() { return numbers; }
+    public Set<String> getTags() { return tags; }
+    public List<Date> getReminders() { return reminders; }
+    public Map<Long, String> getNames() { return names; }
+    public List<Invoice> getParts() { return parts; }
+    public void setId(long id) { this.id = id; }
+  }
+
   /** Writes a value in Java's serialization as JSON, so that a test can compare it with a node's. */
   public static class Decoder extends HttpServlet {
     private final ObjectMapper mapper = new ObjectMapper();

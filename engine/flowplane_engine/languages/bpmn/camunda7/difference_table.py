@@ -333,14 +333,18 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "so an unknown property is null, and its text is that of a map. In a text, in FEEL and in a script, a Date "
-        "field is the text or the number that its JSON has. An import names each such variable.",
+        "so an unknown property is null, its text is that of a map, and it equals a map with the same entries.",
         reason=_DEPENDS_ON_VALUES,
     )
-    FIELD_CLASSES = Unwarned(
-        "A field of your own class [has the class of what it is compared with](juel.md#your-own-classes).",
-        "So a list of Longs contains a field that you have declared as `int`, which Java would never find there.",
-        reason="it concerns only a comparison that is never true in Camunda 7, on which no working application relies",
+    UNDECLARED_FIELD = Warned(
+        "A field of your own class is what its JSON suggests,",
+        "until you [declare it](../build/camunda7-classes.md). So a Date is a text or a number, and a BigDecimal "
+        "computes as a Double.",
+        place="an element that computes with a property or writes it into a text, and a decision that has dates and "
+        "reads a property, until the cluster has the variable `JAVA_CLASSES`",
+        warning="uses the property {name}. If that is a field of your own Java class, declare its type in the cluster "
+        "variable JAVA_CLASSES, because JSON does not tell a Date or a BigDecimal",
+        code=WarningCode.UNDECLARED_FIELD,
     )
     INNER_COLLECTIONS = Unwarned(
         "A list or map from inside another value is stored as an `ArrayList` or a `LinkedHashMap`,",

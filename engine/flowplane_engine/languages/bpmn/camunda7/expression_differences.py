@@ -21,6 +21,7 @@ _VARIABLE_METHOD: Final = re.compile(r"(get|has|set|remove)Variable(Local)?(?:Ty
 _DATE_TIME_METHOD: Final = re.compile(r"dateTime|(?:plus|minus|with)[A-Z]\w+")
 _LIST_METHODS: Final = ("split", "keySet", "values", "elements", "elementList")
 _PATTERN_METHODS: Final = ("matches", "replaceAll", "replaceFirst", "split")
+_ARITHMETIC: Final = ("+", "-", "*", "/", "%")
 _QUOTED: Final = re.compile(r"'[^']*'")
 _NAME_IN_DATE: Final = re.compile(r"MMM|E")
 
@@ -72,6 +73,10 @@ def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]
         for written in _list_written(node):
             if written.kind is Kind.METHOD and written.value in TYPED_GETTERS:
                 yield Expressions.TYPED_VALUE_AS_TEXT.describe(method=written.value)
+        computes = node.kind is Kind.BINARY and node.value in _ARITHMETIC
+        for operand in node.parts if computes else _list_written(node):
+            if name := _name_field(operand):
+                yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name)))
         if node.kind is not Kind.METHOD or len(node.parts) == 1 or node.parts[1].kind is not Kind.LITERAL:
             continue
         argument = node.parts[1].value
@@ -138,3 +143,14 @@ def _walk(expressions: Iterable[JuelExpression]) -> Iterator[Node]:
     for node in waiting:
         yield node
         waiting.extend(node.parts)
+
+
+def _name_field(node: Node) -> str:
+    """Return the name of a property that a node reads from a variable or from a part of one, or ""."""
+    owner = node
+    while owner.kind is Kind.PROPERTY:
+        owner = owner.parts[0]
+    if owner is node or owner.kind is not Kind.NAME or owner.value in ("execution", "task", "externalTask"):
+        return ""
+    name = node.parts[1].value
+    return name if node.parts[1].kind is Kind.LITERAL and isinstance(name, str) else ""

@@ -22,10 +22,10 @@ def _get_typed(run: Run, _: Owner, name: str, _deserializes: bool = True, *, is_
     return TypedValue(stored.json, stored.type or type_of(stored.json))
 
 
-def _get_value(_: Run, typed: TypedValue) -> Any:
+def _get_value(run: Run, typed: TypedValue) -> Any:
     if typed.stored_type == "File":
         raise EvaluationError("an expression cannot read the content of a File")
-    return load(Stored(typed.json, typed.stored_type))
+    return run.load(Stored(typed.json, typed.stored_type))
 
 
 def _describe_file(member: str, _: Run, typed: TypedValue) -> Any:

@@ -1,0 +1,60 @@
+"""Refuses an instance whose model may read a field of an application's own class, unless that field is declared."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.imports.documents import CannotMove
+from flowplane_engine.languages.juel.object_types import read_object_type
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, OwnClasses, list_undeclared
+from flowplane_engine.languages.variable_json import split
+from flowplane_engine.languages.variable_types import detach_types
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
+
+_MAX_NAMES: Final = 20
+
+
+def require_declared_fields(scope: ElementInstance, variables: bytes, classes: OwnClasses) -> None:
+    """Check the variables of one scope, whose types are attached. Raises `CannotMove`."""
+    values, types = detach_types(variables)
+    missing: defaultdict[str, set[str]] = defaultdict(set)
+    for name, stored_type in (types or {}).items():
+        known = read_object_type(stored_type)
+        if not known.has_own_class:
+            continue
+        # No expression can read such a value either.
+        with suppress(msgspec.DecodeError, RecursionError):
+            for owner, field in list_undeclared(msgspec.json.decode(split(values)[name]), known, classes):
+                if owner.is_own_class:
+                    missing[owner.name].add(field)
+    needs = []
+    for class_name, fields in sorted(missing.items()):
+        if read := sorted(field[:100] for field in fields if _may_read(scope, field)):
+            needs.append(f"{', '.join(read[:_MAX_NAMES])} of {class_name[:200]}")
+    if needs:
+        raise CannotMove(
+            f"Its model may read {'; '.join(needs[:_MAX_NAMES])}, and JSON does not tell the Java type of a field. "
+            f"Declare these fields in the cluster variable {VARIABLE_NAME}, "
+            'as in {"com.example.Order": {"id": "Long", "due": "Date"}}.'
+        )
+
+
+def _may_read(scope: ElementInstance, field: str) -> bool:
+    process = scope.element.process
+    if scope.process_instance is not scope.root or any(map(_passes_variables, filter(None, process.elements))):
+        return True
+    # `.field`, `.getField` and a quoted name cover expressions and scripts.
+    use = rb"(?:\.\s*(?:get|is)?|['\"]|&quot;|&#3[49];)%b\b" % re.escape(field.encode())
+    return re.search(use, process.xml, re.IGNORECASE) is not None
+
+
+def _passes_variables(element: Element) -> bool:
+    return element.decision is not None or bool(element.camunda7 and element.camunda7.passed)

@@ -1,0 +1,135 @@
+"""A declared field has the results that its class gives it. In the suite `servers`, Camunda 7 must pass too."""
+
+import pytest
+from tests.core.camunda7.build import decisions, literal, node, parameters, repeat, table, tag
+from tests.node.camunda7.own_classes import (
+    DUE_MS,
+    INVOICE_CLASS,
+    REFERENCE,
+    WITH_INVOICE,
+    declaring,
+    deploy,
+    list_of,
+    read,
+    show,
+)
+
+TEXTS = {
+    "longs.contains(invoice.id)": "true",
+    "longs.contains(invoice.count)": "false",
+    "invoice.count.equals(7)": "false",
+    "longs.contains(invoices[0].parts[0].id)": "true",
+    "longs.contains(invoice.numbers[1])": "true",
+    "invoice.due": "Tue Jan 01 09:00:00 CET 2030",
+    "invoice.parts[0].due.time": str(DUE_MS),
+    "invoice.due.before(later) and later.after(invoice.due)": "true",
+    "invoice.reminders.contains(day)": "true",
+    "invoice.price * 3": "59.97",
+    "invoice.rate * 3": "59.97",
+    "invoice.price * 3 - invoice.price": "39.98",
+    "invoice.rate * 1.1": "21.989",
+    "invoice.parts[0].price / 3": "33",
+    "invoice.price ge prices[0]": "true",
+    "invoice.rate ge prices[0]": "false",
+    "uuids.contains(invoice.reference)": "true",
+    f"invoice.reference.equals('{REFERENCE}')": "false",
+    "invoice.state == 'OPEN'": "true",
+    "invoice.names[7]": "Ada",
+    "invoice.names.containsKey('7')": "false",
+    "invoice.tags.equals(invoice.names.values())": "false",
+    "execution.getVariableTyped('invoice').value.id.equals(7)": "true",
+}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _declared(ours):
+    with declaring(ours):
+        yield
+
+
+@pytest.mark.parametrize("expression", TEXTS)
+def test_an_expression_has_the_same_text(api, name, expression):
+    assert read(api, name, show(expression)) == [f"is {TEXTS[expression]}"]
+
+
+def fetch_inputs(api, name, inputs, *content):
+    deploy(api, name, node("serviceTask", "work", parameters(inputs), *content, c_type="external", c_topic=name))
+    api.start(name, variables=WITH_INVOICE)
+    (task,) = api.fetch(name)
+    return task["variables"]
+
+
+def test_a_worker_gets_a_field_with_its_type(api, name):
+    fields = {"id": "Long", "count": "Integer", "rate": "Double", "due": "Date"}
+
+    found = fetch_inputs(api, name, {field: f"${{invoice.{field}}}" for field in fields})
+
+    assert {field: found[field]["type"] for field in fields} == fields
+    assert [found[field]["valueInfo"] for field in fields] == [{}] * len(fields)
+
+
+def test_a_worker_gets_an_inner_object_with_its_class(ours, name):
+    """Camunda 7 would store these in Java's serialization, which the class of its tests lacks."""
+    loop = repeat(True).replace("${items}", "${invoice.parts}")
+    both = tag("c:list", tag("c:value", "${invoice}"), tag("c:value", "${invoice.parts[0]}"))
+
+    found = fetch_inputs(ours, name, {"part": "${invoice.parts[0]}", "both": both, "id": "${item.id}"}, loop)
+
+    assert found["part"]["valueInfo"]["objectTypeName"] == INVOICE_CLASS
+    assert found["item"]["valueInfo"]["objectTypeName"] == INVOICE_CLASS
+    assert found["both"]["valueInfo"]["objectTypeName"] == f"java.util.ArrayList<{INVOICE_CLASS}>"
+    assert found["id"]["type"] == "Long"
+
+
+@pytest.mark.parametrize("collection", ["${invoice.reminders}", "${inMilliseconds}"])
+def test_a_loop_gives_a_date_that_its_json_has_as_a_number(api, name, collection):
+    variables = WITH_INVOICE | {"inMilliseconds": list_of("java.util.Date", DUE_MS)}
+    task = show("item.before(later) and inMilliseconds.contains(day)", repeat(False).replace("${items}", collection))
+
+    assert read(api, name, task, variables=variables) == ["is true"]
+
+
+def test_a_timer_takes_a_date_field(api, name):
+    timer = tag("timerEventDefinition", tag("timeDate", "${invoice.due}"))
+    deploy(api, name, node("intermediateCatchEvent", "wait", timer))
+
+    instance = api.start(name, variables=WITH_INVOICE)
+
+    assert [job["dueDate"] for job in api.get("job", processInstanceId=instance)] == ["2030-01-01T08:00:00.000+0000"]
+
+
+def decide(api, name, decision):
+    api.deploy(decisions(decision).replace(b' typeRef=""', b""), "rules.dmn")
+    settings = {"c_decisionRef": name, "c_resultVariable": "result", "c_mapDecisionResult": "singleEntry"}
+    return read(api, name, node("businessRuleTask", "decide", **settings), show("result"))
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "invoice.due < later",
+        "invoice.due = day",
+        "invoice.due.year = 2030",
+        "invoices[1].parts[1].due = day",
+        "list contains(invoice.reminders, day)",
+        "invoice.price * 3 = 59.97",
+    ],
+)
+def test_feel_sees_a_field_in_its_class(api, name, condition):
+    assert decide(api, name, literal(name, "result", condition)) == ["is true"]
+
+
+@pytest.mark.parametrize("source_type", ["", "date"])
+def test_a_cell_compares_a_date_field(api, name, source_type):
+    rules = [('> date and time("2030-01-01T08:59:00")', "true"), ("-", "false")]
+    decision = table(name, "invoice.due", {"result": "boolean"}, rules, source_type=source_type, hitPolicy="FIRST")
+
+    assert decide(api, name, decision) == ["is true"]
+
+
+def test_a_client_evaluates_a_decision_with_a_declared_field(ours, name):
+    ours.deploy(decisions(literal(name, "result", "invoice.due.year")), "rules.dmn")
+
+    (row,) = ours.post(f"decision-definition/key/{name}/evaluate", variables=WITH_INVOICE)
+
+    assert row["result"]["value"] == 2030
