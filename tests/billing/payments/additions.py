@@ -14,7 +14,7 @@ MISSING = 404, {"error": {"type": "invalid_request_error", "code": "resource_mis
 def typed(kind, **fields):
     assert fields.keys() <= kind.__annotations__.keys()
     assert "status" not in fields or any(
-        word in str(kind.__annotations__["status"]) for word in (repr(fields["status"]), "Optional[str]")
+        word in str(kind.__annotations__["status"]) for word in (repr(fields["status"]), "str | None")
     )
     return fields
 

@@ -29,11 +29,11 @@ from flowplane_engine.core.imports.java_streams import JavaObject, NotConvertibl
 from flowplane_engine.core.imports.java_values import is_single, read_single
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.moments import from_millis, read_iso
-from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES
+from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES, read_object_type
 from flowplane_engine.languages.juel.stored import Stored, load, to_plain
-from flowplane_engine.languages.juel.value_classes import spell_as_spin
 from flowplane_engine.languages.juel.values import Date, TypedArray, TypedList, TypedMap, name_type
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import MAX_TYPE_LENGTH
@@ -50,7 +50,6 @@ _ADVICE: Final = "Store it as JSON in the source, or leave the instance there."
 # The importer lets the source read only collections of Java's own classes.
 _NOT_SHOWN: Final = object()
 _decode_shown: Final = msgspec.json.Decoder(float_hook=msgspec.Raw).decode
-_decode_as_spin: Final = msgspec.json.Decoder(float_hook=lambda digits: msgspec.Raw(spell_as_spin(digits))).decode
 
 
 class _Room:
@@ -79,9 +78,15 @@ def convert_variables(document: Instance) -> None:
 
 
 def _restore_places(variable: Variable) -> None:
+    """Spin writes the BigDecimal 100.00 as 1E+2, and reads that as the Double 100.0. The places decide a quotient."""
+
+    def respell(number: str) -> msgspec.Raw:
+        text = write_double(float(number))
+        return msgspec.Raw(text if Decimal(text) == Decimal(number) else number)
+
     # An invalid value refuses its instance later.
     with suppress(msgspec.DecodeError, ArithmeticError, RecursionError):
-        value = _decode_as_spin(msgspec.json.decode(variable.value, type=str))
+        value = msgspec.json.Decoder(float_hook=respell).decode(msgspec.json.decode(variable.value, type=str))
         variable.value = msgspec.Raw(join(join(value).decode()))
 
 
@@ -122,9 +127,14 @@ def _convert_variable(variable: Variable, data_format: str, room: _Room) -> None
 
 
 def list_changes(variable: Variable) -> Iterator[str]:
-    """Yield a warning for each thing that a worker may notice of a conversion."""
+    """Yield a warning for each thing that a worker may notice of a conversion, and for an application's own class."""
     subject = f"The Java object {variable.name!r}"
     classes = str((variable.value_info or {}).get("objectTypeName") or "")
+    if read_object_type(OBJECT + classes).has_own_class:
+        yield (
+            f"{subject} has a class of your own, which a cluster reads as a map. Its JSON does not tell a Date from a "
+            "text or a number, so check each decision in FEEL and each script that uses such a field."
+        )
     if variable.deserialized is None:
         return
     yield f"{subject} becomes JSON."

@@ -10,8 +10,8 @@ from flowplane_engine.languages.dmn.camunda7_values import to_java
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel import Host, JuelExpression, Stored
 from flowplane_engine.languages.juel.host import NO_EXECUTION
-from flowplane_engine.languages.juel.own_classes import find_classes
-from flowplane_engine.languages.juel.stored import has_guesses, load, store
+from flowplane_engine.languages.juel.object_types import has_guessed_classes
+from flowplane_engine.languages.juel.stored import load, store
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -24,15 +24,13 @@ def supply(value: Any, type_ref: str, formula: object, context: Context) -> Supp
     """Return what gives JUEL the value that a formula has just had."""
     if isinstance(formula, JuelExpression) and not type_ref:
         stored = formula.evaluate_stored(context)
-        classes = find_classes(context.platform)
-        return partial(_give, cache(lambda: (load(stored, classes), has_guesses(stored, classes))), context)
+        return partial(_give, cache(lambda: load(stored)), has_guessed_classes(stored.type), context)
     return lambda: to_java(value, type_ref, context)
 
 
-def _give(read: Callable[[], tuple[Any, bool]], context: Context) -> Any:
-    value, is_guessed = read()
+def _give(read: Supplier, is_guessed: bool, context: Context) -> Any:
     context.guesses_classes |= is_guessed
-    return value
+    return read()
 
 
 @dataclass(frozen=True, slots=True)
