@@ -27,6 +27,12 @@ export class JavaClass {
   // An application's own map, such as Camunda's VariableMapImpl, says so in its name.
   get isOfApplication() { return this.name in declared.classes || !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
 
+  // Whether a declaration leaves nothing to a guess. `Object` stands for any class that is unknown.
+  get isExact() {
+    const hasOtherKeys = this.name.endsWith("Map") && !this.hasKeysOfJava;
+    return this.name !== ANY.name && !hasOtherKeys && this.parameters.every((type) => type.isExact);
+  }
+
   // Returns the class that the cluster has for a field, or undefined.
   findField(name) {
     const fields = declared.classes[this.name] ?? {};

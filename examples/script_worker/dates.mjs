@@ -52,9 +52,13 @@ export class JavaDate extends JavaObject {
 
   singleClass = DATE;
 
-  constructor(time) {
+  #given;
+
+  // An application may read a date only in the form in which it has written it, so its JSON is kept.
+  constructor(time, json) {
     super();
     this.date = new Date(time);
+    this.#given = { json, time: this.date.getTime() };
   }
 
   static {
@@ -63,6 +67,7 @@ export class JavaDate extends JavaObject {
   }
 
   get json() { return JSON.stringify(this.date); }
+  get givenJson() { return this.date.getTime() === this.#given.time ? this.#given.json : undefined; }
 
   getTime() { return makeNumber(this.date.getTime(), LONG); }
   before(other) { return this.compareTo(other) < 0; }

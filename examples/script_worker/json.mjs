@@ -3,13 +3,15 @@ import { types } from "node:util";
 import { ANY, DATE, STRING } from "./classes.mjs";
 import { restoreList, restoreMap } from "./constructors.mjs";
 import { JavaDate } from "./dates.mjs";
-import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, nameNumberClass, SHORT, toPlain, writeAsJava } from "./numbers.mjs";
+import { guesses } from "./guesses.mjs";
+import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, nameNumberClass, NUMBER_CLASSES, SHORT, toPlain, writeAsJava } from "./numbers.mjs";
 import { findJava } from "./objects.mjs";
 import { realm } from "./realm.mjs";
 import { makeEntry } from "./table.mjs";
 import { Unsupported } from "./unsupported.mjs";
 import { MISSING_CLASSES, OpaqueValue } from "./values.mjs";
 
+const ISO_DATE = /^\d{4}-\d\d-\d\d(T|$)/;
 const TEXT = /"([^"\\]*(?:\\.[^"\\]*)*)"(\s*:)?/g;
 
 export function readJson(json, type = ANY) {
@@ -22,8 +24,16 @@ function convert(part, type, isInScriptValue) {
   if (part === null) return null;
   if (MISSING_CLASSES.test(type.name)) return new OpaqueValue(type.name, JSON.stringify(part)).facade;
   const digits = JSON.isRawJSON(part) ? part.rawJSON : "";
-  if (type.name === DATE && (digits || typeof part === "string")) return new JavaDate(digits ? Number(digits) : part).facade;
+  if (type.name === DATE && (digits || typeof part === "string")) {
+    const json = JSON.stringify(part);
+    const isReadable = digits || ISO_DATE.test(part);
+    return (isReadable ? new JavaDate(digits ? Number(digits) : part, json) : new OpaqueValue(DATE, json)).facade;
+  }
+  // The JSON of such an object, as of an id with one value, does not tell the classes inside it.
+  guesses.areMade ||= type.isOfApplication && (Boolean(digits) || Array.isArray(part));
   if (digits) return readNumber(digits, type.name);
+  // Jackson also reads a number from a text.
+  if (typeof part === "string" && NUMBER_CLASSES.includes(type.name) && /^-?\d+(\.\d+)?$/.test(part)) return readNumber(part, type.name);
   if (typeof part !== "object") return part;
   const isOfScript = type.meansScriptValue(isInScriptValue);
   if (Array.isArray(part)) {
@@ -76,7 +86,7 @@ function checkStorable(value) {
 }
 
 export function writeJson(value, method = "listToStore") {
-  if (findJava(value)?.singleClass) return findJava(value).json;
+  if (findJava(value)?.singleClass) return findJava(value).givenJson ?? findJava(value).json;
   if (nameNumberClass(value)) {
     const number = toPlain(value);
     if (!(Math.abs(number) <= Number.MAX_SAFE_INTEGER)) throw new Unsupported(`The number ${number} is not exact in JavaScript.`);

@@ -1,13 +1,13 @@
 // Java's maps, and the objects of an application's own classes, as Camunda 7 gives them to a script.
-import { ANY, JavaClass, STRING } from "./classes.mjs";
+import { ANY, DATE, JavaClass, STRING } from "./classes.mjs";
 import { KeySet, Sequence, TableView, writeItem } from "./collections.mjs";
 import { DECLARE, guesses, isEvidentField } from "./guesses.mjs";
-import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, SHORT, toJava, toPlain } from "./numbers.mjs";
+import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, NUMBER_CLASSES, toJava, toPlain } from "./numbers.mjs";
 import { findJava, JavaObject, listNames } from "./objects.mjs";
 import { realm } from "./realm.mjs";
 import { makeEntry, throwConcurrentChange } from "./table.mjs";
 import { Unsupported } from "./unsupported.mjs";
-import { areEqual } from "./values.mjs";
+import { areEqual, OpaqueValue } from "./values.mjs";
 
 const ORDERED_SET = new JavaClass("java.util.LinkedHashSet");
 
@@ -197,13 +197,17 @@ export class ApplicationObject extends JavaObject {
   equals(other) { return findJava(other) instanceof ApplicationObject && this.refuse("compare", "Compare its properties."); }
   toString() { return realm.isLogging ? this.type.name : super.toString(); }
 
-  #isGuessed({ key, value }) { return !this.type.findField(key) && !isEvidentField(value); }
+  #readField({ key, value }) {
+    if (findJava(value) instanceof OpaqueValue && findJava(value).singleClass === DATE) {
+      throw new Unsupported(`The Date ${key} of ${this.type.name} has a format of its own. Declare it as String.`);
+    }
+    guesses.areMade ||= !this.type.findField(key)?.isExact && !isEvidentField(value);
+    return value;
+  }
 
   read(name) {
     const field = this.table.find(name);
-    if (!field) return this.#findAccessor(name) ?? super.read(name);
-    guesses.areMade ||= this.#isGuessed(field);
-    return field.value;
+    return field ? this.#readField(field) : this.#findAccessor(name) ?? super.read(name);
   }
 
   #findAccessor(name) {
@@ -211,14 +215,16 @@ export class ApplicationObject extends JavaObject {
     const field = verb && this.table.listInAnyOrder().find(({ key }) => key.toLowerCase() === property.toLowerCase());
     if (!field) return undefined;
     if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
-    if (this.#isGuessed(field)) throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
-    return () => field.value;
+    if (!this.type.findField(field.key) && !isEvidentField(field.value)) {
+      throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
+    }
+    return () => this.#readField(field);
   }
 
   write(name, value) {
     const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`, "Set a variable of its own.");
     const className = this.type.findField(name)?.name;
-    const isNumber = typeof toPlain(value) === "number" && [SHORT, INTEGER, LONG, FLOAT, DOUBLE].includes(className);
+    const isNumber = typeof toPlain(value) === "number" && NUMBER_CLASSES.includes(className);
     if (isNumber && !Number.isInteger(toPlain(value)) && ![FLOAT, DOUBLE].includes(className)) {
       throw new TypeError(`The field ${name} is a ${className}, and cannot hold ${toPlain(value)}.`);
     }

@@ -7,6 +7,7 @@ export const LONG = "java.lang.Long";
 export const DOUBLE = "java.lang.Double";
 export const SHORT = "java.lang.Short";
 export const FLOAT = "java.lang.Float";
+export const NUMBER_CLASSES = [SHORT, INTEGER, LONG, FLOAT, DOUBLE];
 
 // A number whose value does not tell its class. `operators.mjs` makes it behave as a plain number in a script.
 class JavaNumber extends Number {

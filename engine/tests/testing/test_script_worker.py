@@ -333,6 +333,16 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
             assert list_results(engine, own_classes.WITH_INVOICE, script, expressions) == expected
 
 
+@pytest.mark.parametrize("due", [own_classes.DUE_MS, "01.02.2030"])
+def test_a_date_keeps_its_json_when_a_script_changes_another_field(api, due):
+    given = {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7, "due": due})}
+
+    with own_classes.declaring(api):
+        _, changed = run(api, "invoice.setId(8)", given)
+
+    assert json.loads(changed["invoice"]["value"]) == {"id": 8, "due": due}
+
+
 @pytest.mark.parametrize("script", ["order.getId()", "order.paid < later"])
 def test_a_script_that_depends_on_the_class_of_an_undeclared_field_gets_an_incident(api, script):
     outcome, _ = run(api, script, own_classes.GIVEN)

@@ -177,7 +177,7 @@ def read_items(tokens: Tokens, loop: Loop, settings: Settings, context: Context)
             collection = expression.evaluate_stored(context)
         if collection is None or not collection.json.startswith(b"["):
             raise EvaluationError(f"The collection {expression.text!r} is missing, or is not a list.")
-        items = [_admit(tokens, item) for item in list_items(collection, find_classes(context.platform))]
+        items = [_admit(tokens, item) for item in list_items(collection)]
     context.spend(0, sum(len(item.type) + len(',[,""]') for item in items))
     host.set_variable("nrOfInstances", Stored(join(len(items))), is_local=True)
     for name, value in _count_items(loop, len(items), 0).items():

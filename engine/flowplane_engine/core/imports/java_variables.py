@@ -32,7 +32,7 @@ from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.moments import from_millis, read_iso
-from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES, read_object_type
+from flowplane_engine.languages.juel.object_types import CLASSES, MAX_DEPTH, OBJECT, VALUE_CLASSES
 from flowplane_engine.languages.juel.stored import Stored, load, to_plain
 from flowplane_engine.languages.juel.values import Date, TypedArray, TypedList, TypedMap, name_type
 from flowplane_engine.languages.variable_json import join
@@ -127,14 +127,9 @@ def _convert_variable(variable: Variable, data_format: str, room: _Room) -> None
 
 
 def list_changes(variable: Variable) -> Iterator[str]:
-    """Yield a warning for each thing that a worker may notice of a conversion, and for an application's own class."""
+    """Yield a warning for each thing that a worker may notice of a conversion."""
     subject = f"The Java object {variable.name!r}"
     classes = str((variable.value_info or {}).get("objectTypeName") or "")
-    if read_object_type(OBJECT + classes).has_own_class:
-        yield (
-            f"{subject} has a class of your own, which a cluster reads as a map. Its JSON does not tell a Date from a "
-            "text or a number, so check each decision in FEEL and each script that uses such a field."
-        )
     if variable.deserialized is None:
         return
     yield f"{subject} becomes JSON."

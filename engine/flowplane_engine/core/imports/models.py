@@ -234,7 +234,7 @@ class ImportedModels(Deployments):
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
         zone = self._state.controls.time_zone
-        warnings = drop_provided(model.warnings, None, zone)
+        warnings = drop_provided(model.warnings, self._state.cluster_variables.platform, zone)
         outcome.warnings += [warning.message for warning in warnings]
         outcome.warning_codes |= {warning.message: warning.code.value for warning in warnings}
         if isinstance(model, Form) and version.form_version:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from contextlib import suppress
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.imports.documents import CannotMove
+from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.juel.object_types import read_object_type
 from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, OwnClasses, list_undeclared
 from flowplane_engine.languages.variable_json import split
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Element
 
 _MAX_NAMES: Final = 20
+_WORD: Final = re.compile(r"\w+")
+_OWN_PROPERTY: Final = re.compile(r"\b(?:execution|task|externalTask)\.\w+")
+_COMPUTED_NAME: Final = re.compile(r"[\w)\]]\[\s*[^\s\d'\"]")
 
 
 def require_declared_fields(scope: ElementInstance, variables: bytes, classes: OwnClasses) -> None:
@@ -32,9 +37,8 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
             continue
         # No expression can read such a value either.
         with suppress(msgspec.DecodeError, RecursionError):
-            for owner, field in list_undeclared(msgspec.json.decode(split(values)[name]), known, classes):
-                if owner.is_own_class:
-                    missing[owner.name].add(field)
+            for class_name, field in list_undeclared(msgspec.json.decode(split(values)[name]), known, classes):
+                missing[class_name].add(field)
     needs = []
     for class_name, fields in sorted(missing.items()):
         if read := sorted(field[:100] for field in fields if _may_read(scope, field)):
@@ -51,9 +55,20 @@ def _may_read(scope: ElementInstance, field: str) -> bool:
     process = scope.element.process
     if scope.process_instance is not scope.root or any(map(_passes_variables, filter(None, process.elements))):
         return True
-    # `.field`, `.getField` and a quoted name cover expressions and scripts.
-    use = rb"(?:\.\s*(?:get|is)?|['\"]|&quot;|&#3[49];)%b\b" % re.escape(field.encode())
-    return re.search(use, process.xml, re.IGNORECASE) is not None
+    names = _list_names(process.xml)
+    return names is None or not names.isdisjoint(prefix + field.lower() for prefix in ("", "get", "is"))
+
+
+@lru_cache(maxsize=8)
+def _list_names(xml: bytes) -> frozenset[str] | None:
+    """Return the words of a file's expressions and scripts in lower case, or None if they compute a property's name."""
+    texts = []
+    for element in document.parse_xml(xml).iter("{*}*"):
+        for text in (document.text(element), *element.attrib.values()):
+            if "${" in text or "#{" in text or document.kind(element) == "script":
+                texts.append(_OWN_PROPERTY.sub("", text))
+    code = " ".join(texts).lower()
+    return None if _COMPUTED_NAME.search(code) else frozenset(_WORD.findall(code))
 
 
 def _passes_variables(element: Element) -> bool:

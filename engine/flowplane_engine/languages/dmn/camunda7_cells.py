@@ -83,8 +83,7 @@ class JuelFormula(JuelExpression):
         if expected:
             return super().evaluate(context, *expected)
         stored = self.evaluate_stored(context)
-        classes = find_classes(context.platform)
         # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
         if self.type_ref == "string" and stored.type.startswith(OBJECT) and stored.json != b"null":
-            return to_text(load(stored, classes), context)
-        return read_stored(stored, context.zone, classes, has_opaque=self.is_input)
+            return to_text(load(stored), context)
+        return read_stored(stored, context.zone, find_classes(context.platform), has_opaque=self.is_input)

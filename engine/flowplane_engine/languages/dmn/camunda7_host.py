@@ -6,11 +6,11 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias
 
-from flowplane_engine.languages.dmn.camunda7_values import to_java
+from flowplane_engine.languages.dmn.camunda7_values import select_typed, to_java
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel import Host, JuelExpression, Stored
 from flowplane_engine.languages.juel.host import NO_EXECUTION
-from flowplane_engine.languages.juel.object_types import has_guessed_classes
+from flowplane_engine.languages.juel.object_types import has_guesses
 from flowplane_engine.languages.juel.stored import load, store
 
 if TYPE_CHECKING:
@@ -24,13 +24,19 @@ def supply(value: Any, type_ref: str, formula: object, context: Context) -> Supp
     """Return what gives JUEL the value that a formula has just had."""
     if isinstance(formula, JuelExpression) and not type_ref:
         stored = formula.evaluate_stored(context)
-        return partial(_give, cache(lambda: load(stored)), has_guessed_classes(stored.type), context)
+        return partial(_give, cache(lambda: load(stored)), has_guesses(stored.type), context)
     return lambda: to_java(value, type_ref, context)
 
 
 def _give(read: Supplier, is_guessed: bool, context: Context) -> Any:
     context.guesses_classes |= is_guessed
     return read()
+
+
+def show_types(context: Context, variables: bytes, types: Mapping[str, str] | None) -> None:
+    """Let JUEL see the types of a context's variables, at a place that has no execution."""
+    if types:
+        context.host = DecisionHost(context, None, context.variables, select_typed(variables, types), {})
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,7 @@ from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field
+from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field, is_quoted_number, refuse_field
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.local_times import to_local
 from flowplane_engine.languages.variable_json import split
@@ -85,10 +85,18 @@ def _find_dates(value: Any, known: ObjectType, zone: str, classes: OwnClasses) -
     if type(value) is list and not known.has_evident_items:
         return [_find_dates(item, known.find_item(position), zone, classes) for position, item in enumerate(value)]
     if type(value) is dict and value is not OPAQUE and not known.has_evident_items:
-        return {
-            key: _find_dates(item, find_field(known, key, classes) or ANY, zone, classes) for key, item in value.items()
-        }
+        return {key: _read_field(item, known, key, zone, classes) for key, item in value.items()}
     return value
+
+
+def _read_field(value: Any, owner: ObjectType, name: str, zone: str, classes: OwnClasses) -> Any:
+    field = find_field(owner, name, classes) or ANY
+    if owner.is_own_class and is_quoted_number(value, field):
+        return decode_json(value.encode())
+    found = _find_dates(value, field, zone, classes)
+    if owner.is_own_class and field.name == _DATE.name and type(found) in (str, int):
+        raise refuse_field(owner, name, field)
+    return found
 
 
 def to_java(value: Any, type_ref: str, context: Context) -> Any:

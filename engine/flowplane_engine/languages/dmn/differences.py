@@ -22,7 +22,7 @@ _MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
 _WITHOUT_OFFSET: Final = re.compile(r'|null|"[0-9-]+T[0-9:.]+"')
 _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*\(|@"[0-9-]+T')
 _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
-_PROPERTY: Final = re.compile(r"[\w\]]\.([^\W\d]\w*)")
+_PROPERTY: Final = re.compile(r"(?<=[\w\]])\.([^\W\d]\w*)\b(?![.\[])")
 _MAKES_DATE: Final = re.compile(r'\b(?:date and time|date|now|today|duration)\s*\(|@"')
 _PART_OF_DATE: Final = re.compile(r"\.(?:year|month|day|weekday|hour|minute)\b")
 _TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
@@ -51,8 +51,9 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
         yield Events.TIME_ZONE.describe(noun="dates")
     code = " ".join(_STRING.sub('""', text) for text in texts)
     has_dates = _MAKES_DATE.search(code) or any(it.type_ref == "date" for it in columns)
-    if (found := _PROPERTY.search(code)) and (has_dates or _PART_OF_DATE.search(code)):
-        yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(found[1])))
+    if has_dates or _PART_OF_DATE.search(code):
+        for name in dict.fromkeys(_PROPERTY.findall(_PART_OF_DATE.sub("", code))):
+            yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name)))
 
 
 def _describe_conversion(column: _Column) -> Iterator[Finding]:

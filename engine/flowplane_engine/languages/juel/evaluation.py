@@ -7,12 +7,14 @@ from typing import Any
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.coercion import refuse_conversion, to_boolean, to_text, to_whole
+from flowplane_engine.languages.juel.fields import read_field
 from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import MISSING, Run
 from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
+from flowplane_engine.languages.juel.object_types import read_object_type
 from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
 from flowplane_engine.languages.juel.syntax import Kind, Node
-from flowplane_engine.languages.juel.values import Owner, TypedValue, name_type
+from flowplane_engine.languages.juel.values import Owner, TypedMap, TypedValue, name_type
 
 
 class MissingVariable(EvaluationError):
@@ -103,6 +105,12 @@ def _read_name(name: str, run: Run) -> Any:
 def _read_property(receiver: Any, key: Any, run: Run) -> Any:
     if key is None:
         return None
+    if (
+        type(receiver) is TypedMap
+        and type(key) is str
+        and (known := read_object_type(receiver.stored_type)).is_own_class
+    ):
+        return read_field(receiver, known, key, run.context)
     if isinstance(receiver, dict):
         return receiver.get(find_key(receiver, key, run.context))
     if isinstance(receiver, list):

@@ -6,8 +6,8 @@ from typing import Any, Final, Protocol
 
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel.coercion import spend_on_texts
-from flowplane_engine.languages.juel.own_classes import find_classes
-from flowplane_engine.languages.juel.stored import Stored, has_guesses, load
+from flowplane_engine.languages.juel.object_types import has_guesses
+from flowplane_engine.languages.juel.stored import Stored, load
 
 MISSING: Final = object()
 NO_EXECUTION: Final = "there is no execution at this place of the model"
@@ -75,9 +75,8 @@ class Run:
 
     def load(self, stored: Stored) -> Any:
         """Return a stored value, and tell the context whether its classes are guessed."""
-        classes = find_classes(self.context.platform)
-        self.context.guesses_classes = has_guesses(stored, classes)
-        return load(stored, classes)
+        self.context.guesses_classes = has_guesses(stored.type)
+        return load(stored)
 
     def forget(self, name: str) -> None:
         """Drop the decoded value of a variable that has changed."""

@@ -45,8 +45,10 @@ _NOT_EVIDENT: Final = {
 }
 _MAP: Final = re.compile(r"java\.util\.[\w.$]*(Map|Hashtable)")
 _SET: Final = re.compile(r"java\.util\.[\w.$]*Set")
-# Besides Java's own, these are the collections of Camunda and its scripts, and the example script worker's mark.
-_KNOWN_CLASS: Final = re.compile(r"(java|org\.camunda\.(spin|bpm\.engine)|com\.oracle\.truffle)\..*|javascript|")
+# Besides Java's own, these are the collections of Camunda 7, its forks and its scripts, and the script worker's mark.
+_KNOWN_CLASS: Final = re.compile(
+    r"(java|org\.(camunda|operaton|cibseven)\.(spin|bpm\.engine)|com\.oracle\.truffle)\..*|javascript|Object|\W?"
+)
 _TOKEN: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\[{0,32}[\w.$]+;?|\S')
 
 
@@ -95,10 +97,16 @@ class ObjectType:
         return not has_parts and not (names_items and self.item.stored_type)
 
     @cached_property
-    def has_other_keys(self) -> bool:
-        """Whether it is a map whose keys are texts here, but not in Java."""
+    def has_guesses(self) -> bool:
+        """Whether Java may have other classes for parts of its JSON: inside an own class, or as a map's keys."""
         is_map = _MAP.fullmatch(self.name) is not None and bool(self.arguments)
-        return is_map and not self.key_type and self.arguments[0].name not in (CLASSES["String"], ANY.name)
+        has_other_keys = is_map and not self.key_type and self.arguments[0].name not in (CLASSES["String"], ANY.name)
+        return has_other_keys or self.is_own_class or any(it.has_guesses for it in self.parts)
+
+    @cached_property
+    def parts(self) -> tuple[ObjectType, ...]:
+        """The classes that it names inside itself."""
+        return (*((self.item,) if self.is_array else self.arguments), *self.members.values())
 
     @cached_property
     def is_own_class(self) -> bool:
@@ -108,8 +116,7 @@ class ObjectType:
     @cached_property
     def has_own_class(self) -> bool:
         """Whether it or one of its parts is a class of the application."""
-        parts = (self.item,) if self.is_array else self.arguments
-        return self.is_own_class or any(it.has_own_class for it in (*parts, *self.members.values()))
+        return self.is_own_class or any(it.has_own_class for it in self.parts)
 
     @cached_property
     def stored_type(self) -> str:
@@ -174,6 +181,11 @@ def _read(tokens: list[str], depth: int) -> ObjectType:
 def _expect(tokens: list[str], sign: str) -> None:
     if tokens.pop() != sign:
         raise ValueError(f"The name lacks {sign}.")
+
+
+def has_guesses(stored_type: str) -> bool:
+    """Return whether a value of this type may have other classes in Camunda 7."""
+    return stored_type.endswith(GUESS_MARK) or read_object_type(stored_type).has_guesses
 
 
 def hide_members(stored_type: str) -> str:

@@ -10,6 +10,7 @@ import re
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, OBJECT, PRIMITIVES, ObjectType, read_object_type
 
 if TYPE_CHECKING:
@@ -34,9 +35,14 @@ _FULL_NAMES: Final = {
 }
 _NAME_WITH_BRACKETS: Final = re.compile(r"([\w.$]+)((?:\s*\[\s*\])*)")
 _WILDCARD: Final = re.compile(r"\?(\s*extends\b)?")
+_RAW_COLLECTION: Final = re.compile(rf"(?:^|[<,\s]|java\.util\.)(?:{'|'.join(_COLLECTIONS)})\b(?!\s*<)")
 _CLASS_NAME: Final = re.compile(r"[\w$]+(\.[\w$]+)*")
 _MAX_TYPE_LENGTH: Final = 300
 _EXAMPLE: Final = '{"com.example.Order": {"id": "Long", "items": "List<com.example.Item>"}}'
+_NUMBER_CLASSES: Final = frozenset(
+    CLASSES[name] for name in ("Short", "Integer", "Long", "Float", "Double", "BigInteger", "BigDecimal")
+)
+_NUMBER: Final = re.compile(r"-?(0|[1-9][0-9]{0,99})(\.[0-9]{1,100})?")
 _DIGIT: Final = re.compile(r"\d")
 
 
@@ -63,12 +69,14 @@ def check_classes(classes: Any) -> None:
 def _check_field(text: Any, classes: OwnClasses) -> None:
     if type(text) is not str or len(text) > _MAX_TYPE_LENGTH or _read_type(text) is None:
         raise ValueError("needs a type as Java writes it, such as long, Date or List<com.example.Item>")
+    if _RAW_COLLECTION.search(text):
+        raise ValueError("needs the type of its items, as in List<Long>")
     for name, _ in _NAME_WITH_BRACKETS.findall(_drop_wildcards(text)):
         is_own = name in classes or ("." in name and ObjectType(name).is_own_class)
         if name not in _FULL_NAMES and not is_own:
             raise ValueError(
                 f"has the unknown type {name}. Give a class of your own with its package, "
-                "or write Object to read the field as its JSON suggests"
+                "or write Object to leave its class to a guess"
             )
 
 
@@ -100,6 +108,19 @@ def find_field(owner: ObjectType, name: str, classes: OwnClasses) -> ObjectType 
     return _read_type(text) if type(text) is str else None
 
 
+def is_quoted_number(value: Any, field: ObjectType) -> bool:
+    """Jackson also reads a number from a text, which applications write so that JavaScript does not round it."""
+    return type(value) is str and field.name in _NUMBER_CLASSES and _NUMBER.fullmatch(value) is not None
+
+
+def refuse_field(owner: ObjectType, name: str, field: ObjectType) -> EvaluationError:
+    """Return the error for a field whose JSON does not fit its declaration."""
+    return EvaluationError(
+        f"{VARIABLE_NAME} declares the field {name[:100]!r} of {owner.name[:100]} as a {field.name}, but its JSON is "
+        "none. If the application writes it in a format of its own, declare it as String"
+    )
+
+
 def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str]]:
     """Return the declarations with the names that an `objectTypeName` has."""
     described: dict[str, dict[str, str]] = {}
@@ -110,22 +131,26 @@ def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str]]:
     return described
 
 
-def list_undeclared(value: Any, known: ObjectType, classes: OwnClasses) -> Iterator[tuple[ObjectType, str]]:
-    """Yield the owner and the name of each property of decoded JSON whose class is a guess."""
-    if type(value) is list and known.has_own_class:
+def list_undeclared(value: Any, known: ObjectType, classes: OwnClasses) -> Iterator[tuple[str, str]]:
+    """Yield the class and the name of each field in decoded JSON that needs a declaration and has none."""
+    if not known.has_own_class:
+        return
+    if type(value) is list:
         for position, item in enumerate(value):
             yield from list_undeclared(item, known.find_item(position), classes)
-    if type(value) is not dict:
-        return
-    if known.has_other_keys:
-        yield from ((known, name) for name in value)
-    for name, item in value.items() if known.has_own_class else ():
-        if field := find_field(known, name, classes):
-            yield from list_undeclared(item, field, classes)
-        elif not _is_evident(item):
-            yield known, name
+    if type(value) is dict:
+        for name, item in value.items():
+            if field := find_field(known, name, classes):
+                yield from list_undeclared(item, field, classes)
+            elif not is_evident(item):
+                yield known.name, name
 
 
-def _is_evident(value: Any) -> bool:
-    """A text without digits is no Date, UUID or number."""
+def is_exact(field: ObjectType) -> bool:
+    """Return whether a declared type leaves nothing to a guess. `Object` stands for any class that is unknown."""
+    return field.name != ANY.name and not field.has_guesses and all(map(is_exact, field.parts))
+
+
+def is_evident(value: Any) -> bool:
+    """Return whether a field needs no declaration. A text without digits is no Date, UUID or number."""
     return value is None or type(value) is bool or (type(value) is str and not _DIGIT.search(value))

@@ -18,15 +18,15 @@ from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import (
-    ANY,
     CLASSES,
     OBJECT,
     VALUE_CLASSES,
     ObjectType,
+    has_guesses,
     read_object_type,
 )
-from flowplane_engine.languages.juel.own_classes import NO_CLASSES, OwnClasses, find_field, list_undeclared
-from flowplane_engine.languages.juel.value_classes import KINDS, read_value, spell_as_spin
+from flowplane_engine.languages.juel.own_classes import is_evident
+from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import (
     SPIN_LIST,
     BigInteger,
@@ -55,7 +55,6 @@ UNWRAPPED_TYPES: Final = {OBJECT + name: kind for kind, name in CLASSES.items() 
 # The numbers of these classes have more digits than a Double, or fewer.
 _NEEDS_DIGITS: Final = re.compile(r"java\.math\.BigDecimal|java\.time\.|java\.lang\.Float|\[F")
 _decode_with_digits: Final = msgspec.json.Decoder(float_hook=str.encode).decode
-_decode_as_spin: Final = msgspec.json.Decoder(float_hook=lambda digits: spell_as_spin(digits).encode()).decode
 _TYPES_BY_FIRST_BYTE: Final = {
     b'"': "String",
     b"t": "Boolean",
@@ -95,62 +94,50 @@ def type_of(json: bytes) -> str:
     return _OBJECTS.get(name, name)
 
 
-def list_items(collection: Stored, classes: OwnClasses = NO_CLASSES) -> list[Stored]:
+def list_items(collection: Stored) -> list[Stored]:
     """Return the items of a stored list, each with its type."""
     items = split_list(collection.json)
     if collection.type in (SPIN_LIST, "Json"):
         return [Stored(item, "Json") for item in items]
     known = read_object_type(collection.type)
-    typed = [_type_item(item, known.find_item(position)) for position, item in enumerate(items)]
-    return list(map(mark_as_guessed, typed)) if has_guesses(collection, classes) else typed
+    typed = [type_item(item, known.find_item(position)) for position, item in enumerate(items)]
+    return list(map(mark_as_guessed, typed)) if has_guesses(collection.type) else typed
 
 
-def _type_item(json: bytes, known: ObjectType) -> Stored:
+def type_item(json: bytes, known: ObjectType) -> Stored:
+    """Return a part of a collection or of an object as a variable would hold it."""
     if known.is_own_class and json[:1] not in b"[{":
         # An enum is its name.
         return Stored(json)
     if known.stored_type == "Date" and type_of(json) in ("Integer", "Long"):
-        return Stored(join(to_plain(_apply_to_item(int(json), known, NO_CLASSES))), "Date")
+        return Stored(join(to_plain(_apply_to_item(int(json), known))), "Date")
     return Stored(json, known.stored_type)
 
 
-def has_guesses(stored: Stored, classes: OwnClasses) -> bool:
-    """Return whether a value may have other classes in Camunda 7."""
-    if stored.type.endswith(GUESS_MARK):
-        return True
-    known = read_object_type(stored.type)
-    if not known.has_own_class and not known.has_other_keys:
-        return False
-    return any(list_undeclared(_decode_with_digits(stored.json), known, classes))
-
-
 def mark_as_guessed(stored: Stored) -> Stored:
-    """Return a value whose type says that it may have other classes in Camunda 7, unless its own class says so."""
+    """Return a value whose type says that it may have other classes in Camunda 7."""
     stored_type = stored.type or type_of(stored.json)
     is_collection = stored_type.startswith(OBJECT) and stored_type != SPIN_LIST and stored.json[:1] in b"[{"
-    is_guessable = not read_object_type(stored_type).is_own_class if is_collection else stored_type in _GUESSABLE
-    if is_guessable:
-        return Stored(stored.json, stored_type.removesuffix(GUESS_MARK) + GUESS_MARK)
-    return stored
+    is_evident_text = stored_type == "String" and is_evident(stored.json.decode())
+    if has_guesses(stored_type) or is_evident_text or not (is_collection or stored_type in _GUESSABLE):
+        return stored
+    return Stored(stored.json, stored_type + GUESS_MARK)
 
 
 def _mark_result(stored: Stored, context: Context) -> Stored:
     return mark_as_guessed(stored) if context.guesses_classes else stored
 
 
-def load(stored: Stored, classes: OwnClasses = NO_CLASSES) -> Any:
-    """Return the value of a stored variable."""
+def load(stored: Stored) -> Any:
+    """Return the value of a stored variable. The fields of an own class stay their JSON until `fields` reads one."""
     stored_type = stored.type.removesuffix(GUESS_MARK)
     if not stored_type.startswith(OBJECT):
-        return _apply_type(msgspec.json.decode(stored.json), stored_type, classes)
-    known = read_object_type(stored_type)
+        return _apply_type(msgspec.json.decode(stored.json), stored_type)
     if stored_type in UNWRAPPED_TYPES:
-        return _apply_to_item(msgspec.json.decode(stored.json), known, classes)
-    if classes and known.has_own_class:
-        return _read_doubles(_apply_type(_decode_as_spin(stored.json), stored_type, classes))
+        return _apply_to_item(msgspec.json.decode(stored.json), read_object_type(stored_type))
     if _NEEDS_DIGITS.search(stored_type):
-        return _read_doubles(_apply_type(_decode_with_digits(stored.json), stored_type, classes))
-    return _apply_type(msgspec.json.decode(stored.json), stored_type, classes)
+        return _read_doubles(_apply_type(_decode_with_digits(stored.json), stored_type))
+    return _apply_type(msgspec.json.decode(stored.json), stored_type)
 
 
 def _read_doubles(value: Any) -> Any:
@@ -162,7 +149,7 @@ def _read_doubles(value: Any) -> Any:
     return float(value) if type(value) is bytes else value
 
 
-def _apply_type(value: Any, stored_type: str, classes: OwnClasses) -> Any:
+def _apply_type(value: Any, stored_type: str) -> Any:
     if value is None or not stored_type:
         return value
     if stored_type == "Json":
@@ -177,34 +164,35 @@ def _apply_type(value: Any, stored_type: str, classes: OwnClasses) -> Any:
     if stored_type in KINDS:
         return read_value(KINDS[stored_type], value)
     if stored_type == SPIN_LIST and type(value) is list:
-        return TypedList([_apply_type(item, "Json", classes) for item in value], stored_type)
+        return TypedList([_apply_type(item, "Json") for item in value], stored_type)
     if type(value) is dict:
-        return TypedMap(_apply_to_entries(value, read_object_type(stored_type), classes), stored_type)
+        return TypedMap(_apply_to_entries(value, read_object_type(stored_type)), stored_type)
     if type(value) is list:
         known = read_object_type(stored_type)
         if not known.has_evident_items:
-            value = [_apply_to_item(item, known.find_item(position), classes) for position, item in enumerate(value)]
+            value = [_apply_to_item(item, known.find_item(position)) for position, item in enumerate(value)]
         if known.is_array:
             return TypedArray(value, stored_type)
         return (TypedSet if known.is_set else TypedList)(value, stored_type)
     return value
 
 
-def _apply_to_entries(entries: dict[str, Any], known: ObjectType, classes: OwnClasses) -> dict[Any, Any]:
-    if known.has_evident_items:
+def _apply_to_entries(entries: dict[str, Any], known: ObjectType) -> dict[Any, Any]:
+    # The argument of an application's generic class need not be the class of its properties.
+    if known.has_evident_items or (known.is_own_class and not known.members):
         return entries
-    items = [_apply_to_item(item, find_field(known, key, classes) or ANY, classes) for key, item in entries.items()]
+    items = [_apply_to_item(item, known.find_item(key)) for key, item in entries.items()]
     if known.key_type and all(fits_type(key.encode(), known.key_type) and key != "null" for key in entries):
-        return dict(zip((_apply_type(int(key), known.key_type, classes) for key in entries), items, strict=True))
+        return dict(zip((_apply_type(int(key), known.key_type) for key in entries), items, strict=True))
     return dict(zip(entries, items, strict=True))
 
 
-def _apply_to_item(item: Any, known: ObjectType, classes: OwnClasses) -> Any:
+def _apply_to_item(item: Any, known: ObjectType) -> Any:
     """A change through another interface keeps a collection's type, so an item may no longer fit its class."""
     if isinstance(item, list | dict) and not known.stored_type.startswith(OBJECT):
         return item
     try:
-        return _apply_type(item, known.stored_type, classes)
+        return _apply_type(item, known.stored_type)
     except ValueError, OverflowError:
         return item
 

@@ -8,19 +8,12 @@ from typing import Any, Final
 from uuid import UUID
 
 from flowplane_engine.languages.feel import EvaluationError
-from flowplane_engine.languages.juel.coercion import write_double
 from flowplane_engine.languages.juel.java_times import TIME_KINDS, read_constant, read_numbers, read_time
 from flowplane_engine.languages.juel.object_types import OBJECT, VALUE_CLASSES
 from flowplane_engine.languages.juel.values import BigInteger, make_decimal, make_float
 
 # The name of each class, by the type of its variables.
 KINDS: Final = {OBJECT + class_name: kind for kind, class_name in VALUE_CLASSES.items()}
-
-
-def spell_as_spin(digits: str) -> str:
-    """Spin writes the BigDecimal 100.00 as 1E+2, and reads that as the Double 100.0. The places decide a quotient."""
-    text = write_double(float(digits))
-    return text if Decimal(text) == Decimal(digits) else digits
 
 
 def read_value(kind: str, plain: Any) -> Any:

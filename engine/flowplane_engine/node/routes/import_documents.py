@@ -20,6 +20,7 @@ from flowplane_engine.protocol.refusals import Refused
 if TYPE_CHECKING:
     from flowplane_engine.core.imports.documents import Activity
     from flowplane_engine.core.limits.memory_limits import Limits
+    from flowplane_engine.core.tables.cluster_variables import ClusterVariables
     from flowplane_engine.node.routes.import_schemas import SourceResource
 
 # Of calls and subprocesses together. Building a tree takes a few of Python's frames for each level.
@@ -87,16 +88,23 @@ def _add_processes(engine: Engine, files: list[SourceFile]) -> None:
 
 
 def try_trees(
-    files: list[SourceFile], earlier_ids: set[str], trees: list[Tree], limits: Limits, now: int, zone: str
+    files: list[SourceFile],
+    earlier_ids: set[str],
+    trees: list[Tree],
+    limits: Limits,
+    now: int,
+    zone: str,
+    variables: ClusterVariables,
 ) -> list[Outcome]:
     """Stage trees in an engine of their own, in any thread. Raises `Refused`.
 
-    `earlier_ids` has the definitions that earlier imports have brought.
+    `earlier_ids` has the definitions that earlier imports have brought. `variables` may declare Java classes.
     """
     engine = Engine()
     engine.set_time(now)
     engine.set_limits({"instance_megabytes": limits.instance_megabytes})
     engine.set_time_zone(zone)
+    engine.state.cluster_variables = variables
     earlier = [file for file in files if any(it.id in earlier_ids for it in file.definitions)]
     _add_processes(engine, earlier)
     engine.imports.open_import(_TRIAL, b"", 1)

@@ -172,7 +172,7 @@ class ImportSteps:
         limits = replica.partition.memory_limits.find_limits(controls)
         trial = import_documents.read_files(files), earlier, trees, limits, replica.partition.read_ms()
         return await asyncio.get_running_loop().run_in_executor(
-            READER, import_documents.try_trees, *trial, controls.time_zone
+            READER, import_documents.try_trees, *trial, controls.time_zone, replica.state.cluster_variables
         )
 
     async def _settle_after(self, decision: commands.Command) -> schemas.ImportProgress:

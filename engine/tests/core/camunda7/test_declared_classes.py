@@ -30,6 +30,7 @@ def declare(scenario, classes):
         ({ORDER: {"ids": "List<Long"}}, "needs a type"),
         ({ORDER: {"ids": "List<Long>[]"}}, "needs a type"),
         ({ORDER: {"id": "private long"}}, "needs a type"),
+        ({ORDER: {"ids": "Map<Long, java.util.List>"}}, "needs the type of its items"),
         ({ORDER: {"id": "Lung"}}, "the unknown type Lung"),
         ({ORDER: {"items": "List<Item>"}}, "the unknown type Item. Give a class of your own with its package"),
         ({ORDER: {"at": "java.sql.Timestamp"}}, "or write Object"),
@@ -53,23 +54,60 @@ def test_a_running_instance_continues_once_its_field_is_declared():
     assert scenario.job_variables(job)["time"] == 1_893_484_800_000
 
 
-def test_a_field_beside_the_declared_ones_is_still_a_guess():
-    scenario = Camunda7(line(external("work", parameters({"found": "${order.id.equals(7)}"}))))
-    declare(scenario, {ORDER: {"due": "Date"}})
-
-    scenario.start({"order": ({"id": 7, "due": 0}, f"Object:{ORDER}")})
-
+def evaluate(expression, fields, value, class_name=ORDER):
+    """Return an input parameter as `typed` takes it, or the message of its incident."""
+    scenario = Camunda7(line(external("work", parameters({"value": f"${{{expression}}}"}))))
+    declare(scenario, {ORDER: fields})
+    scenario.start({"order": (value, f"Object:{class_name}"), "longs": ([7], "Object:java.util.List<java.lang.Long>")})
+    for incident in scenario.incidents():
+        return incident.message
     (job,) = scenario.all_jobs()
-    assert scenario.job_variables(job)["found"] is True
+    return scenario.job_variables(job)["value"]
 
 
-def test_the_warning_ends_with_a_declaration():
+@pytest.mark.parametrize(
+    ("expression", "field_type", "expected"),
+    [
+        ("longs.contains(order.other)", "int", True),
+        ("longs.contains(order.id)", "int", False),
+        ("longs.contains(order.id)", "Object", True),
+        ("order.id", "long", (7, "Long")),
+        ("order.other", "long", (7, "Integer?")),
+    ],
+)
+def test_each_field_is_declared_or_guessed_by_itself(expression, field_type, expected):
+    assert evaluate(expression, {"id": field_type}, {"id": 7, "other": 7}) == expected
+
+
+def test_the_size_of_a_list_of_objects_is_no_guess():
+    assert evaluate("longs.contains(order.size())", {}, [{"id": 1}] * 7, f"java.util.List<{ORDER}>") is False
+
+
+@pytest.mark.parametrize(("value", "item"), [([7], "order[0]"), ([{"id": 7}], "order[0].id")])
+def test_the_items_of_an_own_class_that_is_a_list_are_guessed(value, item):
+    assert evaluate(f"longs.contains({item})", {}, value, "com.shop.Orders") is True
+
+
+def test_an_inner_object_keeps_its_json():
+    order = {"part": {"due": 1_893_484_800_000}}
+
+    assert evaluate("order.part", {"part": ORDER, "due": "Date"}, order) == (order["part"], f"Object:{ORDER}")
+
+
+def test_a_field_whose_json_does_not_fit_its_type_gives_an_incident():
+    message = evaluate("order.due", {"due": "Date"}, {"due": "31.12.2030"})
+
+    assert "declares the field 'due' of com.shop.Order as a java.util.Date, but its JSON is none" in message
+
+
+@pytest.mark.parametrize(("classes", "count"), [({}, 0), ({ORDER: {"due": "Date"}}, 0), ({ORDER: {"id": "long"}}, 1)])
+def test_the_warning_ends_with_the_declaration_of_its_field(classes, count):
     scenario = Camunda7(line())
-    declare(scenario, {})
+    declare(scenario, classes)
 
     (deployed,) = scenario.deploy(line(external("work", parameters({"text": "Due on ${order.due}"}))))
 
-    assert [it.code for it in deployed.warnings] == ["POSSIBLE_BEAN"]
+    assert [it.code for it in deployed.warnings].count("UNDECLARED_FIELD") == count
 
 
 def stage(following, class_name, value, classes=None):
@@ -94,6 +132,8 @@ SCRIPT = node("scriptTask", "bill", tag("script", "order.getDue()"), scriptForma
     [
         (reading("${order.id + order.name}"), ORDER, FIELDS, "id of com.shop.Order,"),
         (reading("${order[0]['due']}"), f"java.util.ArrayList<{ORDER}>", [FIELDS], "due of com.shop.Order,"),
+        (reading("${order[key]}"), ORDER, FIELDS, "due, id of com.shop.Order,"),
+        (SCRIPT.replace("order.getDue()", "const { due } = order"), ORDER, FIELDS, "due of com.shop.Order,"),
         (SCRIPT, f"[L{ORDER};", [FIELDS], "due of com.shop.Order,"),
         (node("businessRuleTask", "bill", c_decisionRef="rules"), ORDER, FIELDS, "due, id of com.shop.Order,"),
     ],
@@ -109,9 +149,9 @@ def test_an_import_names_the_undeclared_fields_that_a_model_may_read(following, 
     ("expression", "class_name"),
     [
         ("${order.name} ${order.isPaid} ${order.note}", ORDER),
-        ("${order}", ORDER),
+        ("${order} ${execution.id}", ORDER),
         ("${order.id}", "java.util.HashMap"),
-        ("${order.id}", "org.camunda.bpm.engine.variable.impl.VariableMapImpl"),
+        ("${order.id}", "org.operaton.bpm.engine.variable.impl.VariableMapImpl"),
     ],
 )
 def test_an_import_needs_no_declaration_for_other_fields(expression, class_name):

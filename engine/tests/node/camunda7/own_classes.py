@@ -82,7 +82,7 @@ INVOICE = {
     "tags": ["a"],
     "reminders": [DUE_MS],
     "names": {"7": "Ada"},
-    "parts": [{"id": 8, "due": "2030-01-01T09:00:00.000+0100", "price": 100}],
+    "parts": [{"id": 8, "due": "2030-01-01T09:00:00.000+0100", "price": 100, "count": "3"}, {"price": 100.10}],
 }
 WITH_INVOICE = GIVEN | {"invoice": java(INVOICE_CLASS, INVOICE), "invoices": list_of(INVOICE_CLASS, INVOICE)}
 

@@ -29,6 +29,8 @@ TEXTS = {
     "invoice.price * 3 - invoice.price": "39.98",
     "invoice.rate * 1.1": "21.989",
     "invoice.parts[0].price / 3": "33",
+    "invoice.parts[1].price / 3": "33.4",
+    "integers.contains(invoice.parts[0].count)": "true",
     "invoice.price ge prices[0]": "true",
     "invoice.rate ge prices[0]": "false",
     "uuids.contains(invoice.reference)": "true",
@@ -98,6 +100,14 @@ def test_a_timer_takes_a_date_field(api, name):
     assert [job["dueDate"] for job in api.get("job", processInstanceId=instance)] == ["2030-01-01T08:00:00.000+0000"]
 
 
+def test_the_default_of_a_form_field_sees_the_types_of_its_variables(api, name):
+    field = tag("c:formField", id="time", type="long", defaultValue="${invoice.due.time}")
+    deploy(api, name, node("userTask", "shown", tag("c:formData", field)))
+    (task,) = api.ids("task", processInstanceId=api.start(name, variables=WITH_INVOICE))
+
+    assert api.get(f"task/{task}/form-variables", variableNames="time")["time"]["value"] == DUE_MS
+
+
 def decide(api, name, decision):
     api.deploy(decisions(decision).replace(b' typeRef=""', b""), "rules.dmn")
     settings = {"c_decisionRef": name, "c_resultVariable": "result", "c_mapDecisionResult": "singleEntry"}
@@ -113,6 +123,7 @@ def decide(api, name, decision):
         "invoices[1].parts[1].due = day",
         "list contains(invoice.reminders, day)",
         "invoice.price * 3 = 59.97",
+        "invoice.parts[1].count = 3",
     ],
 )
 def test_feel_sees_a_field_in_its_class(api, name, condition):

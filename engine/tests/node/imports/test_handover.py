@@ -3,6 +3,7 @@
 import pytest
 from tests.core.camunda7.build import external, line, node, tag
 from tests.node.camunda7.client import assert_refused
+from tests.node.camunda7.own_classes import INVOICE, INVOICE_CLASS, declaring, java, show
 from tests.node.imports.engines import CLUSTER_ID
 from tests.node.imports.shop import DEADLINE, ORDER, PACKING, list_active, open_shop, read_suspensions
 from tests.node.rest.client import result_of
@@ -36,6 +37,20 @@ def test_the_default_is_a_dry_run_that_names_what_cannot_move(engines):
     assert "Checking instances: 2 of 2" in result.stderr
     assert read_suspensions(engines.theirs) == before
     assert (engines.ours.get("process-definition"), engines.run("status")["phase"]) == ([], None)
+
+
+@in_both_layouts
+def test_the_dry_run_asks_for_the_fields_of_an_own_class_until_they_are_declared(engines):
+    engines.theirs.deploy(line(external("ship"), show("invoice.price * 3")))
+    engines.theirs.start("process", variables={"invoice": java(INVOICE_CLASS, INVOICE)})
+
+    before = engines.invoke(CLUSTER_ID, engines.theirs.url)
+    with declaring(engines.ours):
+        after = engines.invoke(CLUSTER_ID, engines.theirs.url)
+
+    assert (before.exit_code, after.exit_code) == (6, 0)
+    assert f"may read price of {INVOICE_CLASS}" in before.stdout
+    assert "JAVA_CLASSES" not in after.stdout
 
 
 @in_both_layouts

@@ -321,8 +321,8 @@ class Expressions(Difference):
     )
     LARGE_NUMBERS = Unwarned(
         "A BigDecimal or a BigInteger has at most 2,000 digits on each side of its point.",
-        "One that a client sends as JSON keeps all its places, where Camunda 7 reads `100.10` as 100.1. A fraction "
-        "inside your own class computes as a Double. `JSON(x)` makes a Double of a Float, and writes times as Jackson "
+        "One that a client sends as JSON keeps all its places, where Camunda 7 reads `100.10` as 100.1. "
+        "`JSON(x)` makes a Double of a Float, and writes times as Jackson "
         "does by default.",
         reason=_DEPENDS_ON_VALUES,
     )
@@ -341,7 +341,7 @@ class Expressions(Difference):
         "until you [declare it](../build/camunda7-classes.md). So a Date is a text or a number, and a BigDecimal "
         "computes as a Double.",
         place="an element that computes with a property or writes it into a text, and a decision that has dates and "
-        "reads a property, until the cluster has the variable `JAVA_CLASSES`",
+        "reads a property, until a class has a field of that name",
         warning="uses the property {name}. If that is a field of your own Java class, declare its type in the cluster "
         "variable JAVA_CLASSES, because JSON does not tell a Date or a BigDecimal",
         code=WarningCode.UNDECLARED_FIELD,

@@ -13,6 +13,12 @@ from flowplane_engine.languages.juel.operators import java_equals
 from flowplane_engine.languages.juel.values import TypedList, TypedSet
 
 
+def _count(run: Run, number: int) -> int:
+    """A size or a position is an Integer, whatever the classes of the items are."""
+    run.context.guesses_classes = False
+    return number
+
+
 def _index_of(run: Run, items: Collection[Any], wanted: Any) -> int:
     for position, item in enumerate(items):
         if java_equals(item, wanted, run.context):
@@ -39,14 +45,14 @@ def _copy(run: Run, items: Collection[Any], kind: type[TypedList]) -> list[Any]:
     return kind(list(items))
 
 
-define("List Map", {"size()": lambda _, items: len(items), "isEmpty()": lambda _, items: not items})
+define("List Map", {"size()": lambda run, items: _count(run, len(items)), "isEmpty()": lambda _, items: not items})
 define(
     "List",
     {
         "get(int)": _get_item,
         "contains(Object)": _contains,
         "containsAll(List)": lambda run, items, wanted: all(_contains(run, items, item) for item in wanted),
-        "indexOf(Object)": _index_of,
+        "indexOf(Object)": lambda run, items, wanted: _count(run, _index_of(run, items, wanted)),
     },
 )
 define(

@@ -82,6 +82,5 @@ def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess
 def read_start_variables(partition: Partition, _call: Camunda7Call, command: ReadStartVariables) -> Found:
     """Return the fields of a generated start form as variables."""
     start = partition.engine.find_process("", command.process_key).root.start
-    zone = partition.engine.state.controls.time_zone
-    variables, types = read_form(start, NO_VARIABLES, partition.read_ms(), zone)
+    variables, types = read_form(start, NO_VARIABLES, partition)
     return Found(msgspec.json.encode(write_variables(select(variables, command.names), types)))

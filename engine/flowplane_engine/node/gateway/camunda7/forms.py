@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.languages.dmn.camunda7_host import show_types
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
@@ -19,31 +20,32 @@ if TYPE_CHECKING:
 
     from flowplane_engine.languages.bpmn.camunda7_settings import FormField
     from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.node.partitions.partition import Partition
 
 _TYPES: Final = {"string": "String", "enum": "String", "long": "Long", "boolean": "Boolean", "date": "Date"}
 # Camunda 7's generated forms write a day as 31/01/2027.
 _DAY: Final = re.compile(rb'^"(\d\d)/(\d\d)/(\d{4})"$')
 
 
-def read_form(element: Element | None, visible: bytes, now: int, zone: str) -> tuple[bytes, dict[str, str]]:
+def read_form(element: Element | None, visible: bytes, partition: Partition) -> tuple[bytes, dict[str, str]]:
     """Return the visible variables with the default of each field that has none, and the types of these defaults."""
-    TIME_ZONE.set(zone)
-    values = split(visible)
+    TIME_ZONE.set(partition.engine.state.controls.time_zone)
+    values = split(detach_types(visible)[0])
     types = {}
     for field in _list_fields(element):
         if field.id not in values:
-            values[field.id] = _convert(field, _evaluate_default(visible, field, now, zone))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, partition))
             types[field.id] = _TYPES[field.type]
     return join(values), types
 
 
-def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: int, zone: str) -> bytes:
+def submit_form(element: Element | None, visible: bytes, submitted: bytes, partition: Partition) -> bytes:
     """Return the variables that a submission writes. Raises `Refused`."""
-    TIME_ZONE.set(zone)
+    TIME_ZONE.set(partition.engine.state.controls.time_zone)
     plain, attached = detach_types(submitted)
     values = split(plain)
     types = attached or {}
-    present = split(visible)
+    present = split(detach_types(visible)[0])
     for field in _list_fields(element):
         given = _convert(field, bytes(values.get(field.id, b"null")))
         has_variable = bytes(present.get(field.id, b"null")) != b"null"
@@ -52,7 +54,7 @@ def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: 
         if field.id in values:
             values[field.id] = given
         elif field.default is not None:
-            values[field.id] = _convert(field, _evaluate_default(visible, field, now, zone))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, partition))
         else:
             continue
         types[field.id] = _TYPES[field.type]
@@ -65,11 +67,17 @@ def _list_fields(element: Element | None) -> Sequence[FormField]:
     return element.camunda7.fields
 
 
-def _evaluate_default(visible: bytes, field: FormField, now: int, zone: str) -> bytes:
+def _evaluate_default(visible: bytes, field: FormField, partition: Partition) -> bytes:
     if field.default is None:
         return b"null"
+    state = partition.engine.state
+    plain, types = detach_types(visible)
     try:
-        return field.default.evaluate_stored(Context(decode_json(visible), now, zone=zone)).json
+        context = Context(
+            decode_json(plain), partition.read_ms(), state.cluster_variables.platform, state.controls.time_zone
+        )
+        show_types(context, plain, types)
+        return field.default.evaluate_stored(context).json
     except EvaluationError as error:
         raise invalid_argument(f"The default of the form field {field.id!r} has failed: {error}") from None
 

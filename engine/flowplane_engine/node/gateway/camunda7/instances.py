@@ -9,7 +9,7 @@ import msgspec
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution
 from flowplane_engine.core.tables.instances import Job
-from flowplane_engine.core.variables.types import visible_types
+from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -122,8 +122,7 @@ def start(partition: Partition, call: Camunda7Call, command: Start) -> Found:
     given = call.variables
     if command.is_from_form:
         event = engine.find_process(command.process_id, command.process_key).root.start
-        zone = partition.engine.state.controls.time_zone
-        given = submit_form(event, NO_VARIABLES, given, partition.read_ms(), zone)
+        given = submit_form(event, NO_VARIABLES, given, partition)
     return Found(partition.begin(start_and_describe, given))
 
 
@@ -168,8 +167,7 @@ def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariab
         raise Refused(reason, RpcStatus.PERMISSION_DENIED)
     types = visible_types(scope)
     if command.of_form:
-        zone = partition.engine.state.controls.time_zone
-        variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms(), zone)
+        variables, of_defaults = read_form(scope.element, _read_visible(scope), partition)
         types |= of_defaults
     elif command.is_local and not command.of_task and not _is_scope(scope):
         variables = NO_VARIABLES
@@ -206,8 +204,7 @@ def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTas
     instance = scope.process_instance
     variables = call.variables
     if command.is_from_form:
-        zone = partition.engine.state.controls.time_zone
-        variables = submit_form(scope.element, visible_json(scope), variables, partition.read_ms(), zone)
+        variables = submit_form(scope.element, _read_visible(scope), variables, partition)
     change = partition.begin(engine.complete_user_task, call.key, variables, is_finishing=True)
     if not command.returns_variables:
         return reply_after_listeners(partition, change, NO_CONTENT)
@@ -281,3 +278,7 @@ def _find_scope(state: State, key: int, *, of_task: bool) -> ElementInstance:
         return instance
     noun = "open task" if of_task else "running process instance or execution"
     raise CommandRejected(RejectionCode.NOT_FOUND, f"No {noun} has the id {key}: it may have ended.")
+
+
+def _read_visible(scope: ElementInstance) -> bytes:
+    return with_types(visible_json(scope), visible_types(scope))

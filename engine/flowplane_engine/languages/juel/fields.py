@@ -1,0 +1,43 @@
+"""Reads one field of an object of an application's own class, in the class that `own_classes` has for it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.languages.juel.coercion import spend_on_texts
+from flowplane_engine.languages.juel.object_types import CLASSES
+from flowplane_engine.languages.juel.own_classes import (
+    find_classes,
+    find_field,
+    is_evident,
+    is_exact,
+    is_quoted_number,
+    refuse_field,
+)
+from flowplane_engine.languages.juel.stored import load, type_item
+from flowplane_engine.languages.juel.values import name_type
+from flowplane_engine.languages.variable_json import join
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.feel import Context
+    from flowplane_engine.languages.juel.object_types import ObjectType
+    from flowplane_engine.languages.juel.values import TypedMap
+
+
+def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) -> Any:
+    """Return a field, and tell the context whether its classes are guessed. Raises `EvaluationError`."""
+    value = owner.get(name)
+    field = find_field(known, name, find_classes(context.platform))
+    context.guesses_classes = not is_evident(value) and not (field is not None and is_exact(field))
+    if field is None or value is None or name in known.members:
+        return value
+    # Like Spin, this reads a fraction as a Double first. So the BigDecimal 100.10 has one place.
+    json = value.encode() if is_quoted_number(value, field) else join(value)
+    spend_on_texts(context, json)
+    try:
+        found = load(type_item(json, field))
+    except ValueError:
+        raise refuse_field(known, name, field) from None
+    if field.name in CLASSES.values() and CLASSES.get(name_type(found)) != field.name:
+        raise refuse_field(known, name, field)
+    return found
