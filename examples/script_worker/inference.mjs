@@ -12,6 +12,7 @@ const KNOWN = /^(\[|java\.lang\.(String|Boolean|Short|Integer|Long|Float|Double)
 
 // Returns whether the JSON of a single value tells its class.
 function isEvident(value) {
+  if (findJava(value)?.singleClass === LONG) return true;
   if (nameNumberClass(value) === LONG) return nameNumberClass(toPlain(value)) !== INTEGER;
   return [STRING, "java.lang.Boolean", INTEGER, DOUBLE].includes(nameSingleClass(value));
 }

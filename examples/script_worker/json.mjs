@@ -26,8 +26,9 @@ function convert(part, type, isInScriptValue) {
   const digits = JSON.isRawJSON(part) ? part.rawJSON : "";
   if (type.name === DATE && (digits || typeof part === "string")) {
     const json = JSON.stringify(part);
-    const isReadable = digits || ISO_DATE.test(part);
-    return (isReadable ? new JavaDate(digits ? Number(digits) : part, json) : new OpaqueValue(DATE, json)).facade;
+    if (!digits && !ISO_DATE.test(part)) return new OpaqueValue(DATE, json).facade;
+    // Jackson reads a time without an offset in UTC.
+    return new JavaDate(digits ? Number(digits) : part.replace(/(T[\d:.]+)$/, "$1Z"), json).facade;
   }
   // The JSON of such an object, as of an id with one value, does not tell the classes inside it.
   guesses.areMade ||= type.isOfApplication && (Boolean(digits) || Array.isArray(part));
@@ -40,12 +41,20 @@ function convert(part, type, isInScriptValue) {
     const items = part.map((item, index) => convert(item, type.findItem(index), isOfScript));
     return isOfScript ? Object.setPrototypeOf(items, realm.globals.Array.prototype) : restoreList(type, items);
   }
-  const pairs = Object.entries(part).map(([key, item]) => [key.slice(1), convert(item, type.findItem(key.slice(1)), isOfScript)]);
+  const pairs = Object.entries(part).map(([key, item]) => [key.slice(1), convertEntry(item, type, key.slice(1), isOfScript)]);
   if (isOfScript) return Object.setPrototypeOf(Object.fromEntries(pairs), realm.globals.Object.prototype);
   const { keyName } = type;
   return restoreMap(type, pairs.map(([key, item]) => (
     keyName === STRING ? makeEntry(key, item) : makeEntry(makeNumber(Number(key), keyName), item, key)
   )));
+}
+
+// A script that does not read a field must not fail for its size.
+function convertEntry(part, owner, key, isInScriptValue) {
+  const type = owner.findItem(key);
+  const isHuge = JSON.isRawJSON(part) && /^-?\d+$/.test(part.rawJSON) && !Number.isSafeInteger(Number(part.rawJSON));
+  if (isHuge && owner.isOfApplication && [LONG, ANY.name].includes(type.name)) return new OpaqueValue(LONG, part.rawJSON).facade;
+  return convert(part, type, isInScriptValue);
 }
 
 function readNumber(digits, className) {

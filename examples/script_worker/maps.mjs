@@ -198,7 +198,9 @@ export class ApplicationObject extends JavaObject {
   toString() { return realm.isLogging ? this.type.name : super.toString(); }
 
   #readField({ key, value }) {
-    if (findJava(value) instanceof OpaqueValue && findJava(value).singleClass === DATE) {
+    const opaque = findJava(value) instanceof OpaqueValue ? findJava(value) : {};
+    if (opaque.singleClass === LONG) throw new Unsupported(`The number ${opaque.json} is not exact in JavaScript.`);
+    if (opaque.singleClass === DATE) {
       throw new Unsupported(`The Date ${key} of ${this.type.name} has a format of its own. Declare it as String.`);
     }
     guesses.areMade ||= !this.type.findField(key)?.isExact && !isEvidentField(value);

@@ -333,14 +333,16 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
             assert list_results(engine, own_classes.WITH_INVOICE, script, expressions) == expected
 
 
-@pytest.mark.parametrize("due", [own_classes.DUE_MS, "01.02.2030"])
-def test_a_date_keeps_its_json_when_a_script_changes_another_field(api, due):
-    given = {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7, "due": due})}
+@pytest.mark.parametrize("due", [own_classes.DUE_MS, "01.02.2030", "2030-01-01 10:00:00"])
+def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
+    others = {"due": due, "serial": 2**53 + 1, "parts": [{"id": 2**53 + 1}]}
+    given = {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7} | others)}
 
     with own_classes.declaring(api):
         _, changed = run(api, "invoice.setId(8)", given)
 
-    assert json.loads(changed["invoice"]["value"]) == {"id": 8, "due": due}
+    assert json.loads(changed["invoice"]["value"]) == {"id": 8} | others
+    assert changed["invoice"]["valueInfo"] == given["invoice"]["valueInfo"]
 
 
 @pytest.mark.parametrize("script", ["order.getId()", "order.paid < later"])

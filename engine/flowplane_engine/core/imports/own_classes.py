@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element
 
-_MAX_NAMES: Final = 20
+_MAX_NAMES: Final = 40
 _WORD: Final = re.compile(r"\w+")
 _OWN_PROPERTY: Final = re.compile(r"\b(?:execution|task|externalTask)\.\w+")
 _COMPUTED_NAME: Final = re.compile(r"[\w)\]]\[\s*[^\s\d'\"]")
@@ -42,13 +42,18 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
     needs = []
     for class_name, fields in sorted(missing.items()):
         if read := sorted(field[:100] for field in fields if _may_read(scope, field)):
-            needs.append(f"{', '.join(read[:_MAX_NAMES])} of {class_name[:200]}")
+            needs.append(f"{_join(read, ', ')} of {class_name[:200]}")
     if needs:
         raise CannotMove(
-            f"Its model may read {'; '.join(needs[:_MAX_NAMES])}, and JSON does not tell the Java type of a field. "
+            f"Its model may read {_join(needs, '; ')}, and JSON does not tell the Java type of a field. "
             f"Declare these fields in the cluster variable {VARIABLE_NAME}, "
             'as in {"com.example.Order": {"id": "Long", "due": "Date"}}.'
         )
+
+
+def _join(names: list[str], separator: str) -> str:
+    more = f" and {len(names) - _MAX_NAMES:,} more" if len(names) > _MAX_NAMES else ""
+    return separator.join(names[:_MAX_NAMES]) + more
 
 
 def _may_read(scope: ElementInstance, field: str) -> bool:

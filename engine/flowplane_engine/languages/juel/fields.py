@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine.languages.juel.coercion import spend_on_texts
 from flowplane_engine.languages.juel.object_types import CLASSES
 from flowplane_engine.languages.juel.own_classes import (
+    check_absent,
     find_classes,
     find_field,
     is_evident,
@@ -26,9 +27,12 @@ if TYPE_CHECKING:
 
 def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) -> Any:
     """Return a field, and tell the context whether its classes are guessed. Raises `EvaluationError`."""
+    classes = find_classes(context.platform)
+    if name not in owner:
+        check_absent(known, name, classes)
     value = owner.get(name)
-    field = find_field(known, name, find_classes(context.platform))
-    context.guesses_classes = not is_evident(value) and not (field is not None and is_exact(field))
+    field = find_field(known, name, classes)
+    context.guesses_classes = not is_evident(value) if field is None else not is_exact(field)
     if field is None or value is None or name in known.members:
         return value
     # Like Spin, this reads a fraction as a Double first. So the BigDecimal 100.10 has one place.

@@ -19,7 +19,7 @@ from flowplane_engine.languages.juel.big_numbers import (
 from flowplane_engine.languages.juel.coercion import spend_on_texts, to_boolean, to_double, to_text, to_units, to_whole
 from flowplane_engine.languages.juel.guesses import find_key, match_classes
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime
-from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, is_evident
 from flowplane_engine.languages.juel.values import (
     BigInteger,
     Date,
@@ -97,6 +97,11 @@ def _compare_guessed(sign: str, left: Any, right: Any, context: Context) -> bool
     types = {type(left), type(right)}
     if types & {Date, JavaTime}:
         return _test(sign, *match_classes(left, right), context)
+    if types == {str} and sign not in ("==", "!=") and is_evident(left) and is_evident(right):
+        raise EvaluationError(
+            "Java orders the constants of an enum by their positions, which its JSON does not tell: "
+            "compare with == instead, or write .toString() after the field to order the texts"
+        )
     result = _test(sign, left, right, context)
     # Unlike `equals`, an operator also compares a double field with these classes, so both readings are possible.
     if float in types and types & {Decimal, Float} and result != _test(sign, *match_classes(left, right), context):

@@ -37,6 +37,8 @@ _NAME_WITH_BRACKETS: Final = re.compile(r"([\w.$]+)((?:\s*\[\s*\])*)")
 _WILDCARD: Final = re.compile(r"\?(\s*extends\b)?")
 _RAW_COLLECTION: Final = re.compile(rf"(?:^|[<,\s]|java\.util\.)(?:{'|'.join(_COLLECTIONS)})\b(?!\s*<)")
 _CLASS_NAME: Final = re.compile(r"[\w$]+(\.[\w$]+)*")
+_INNER_CLASS: Final = re.compile(r"\b[A-Z][\w$]*\.[A-Z]")
+_WRITE_DOLLAR: Final = "has a dot before an inner class, where a variable has a $, as in com.example.Order$Line"
 _MAX_TYPE_LENGTH: Final = 300
 _EXAMPLE: Final = '{"com.example.Order": {"id": "Long", "items": "List<com.example.Item>"}}'
 _NUMBER_CLASSES: Final = frozenset(
@@ -59,6 +61,8 @@ def check_classes(classes: Any) -> None:
     for name, fields in classes.items():
         if not _CLASS_NAME.fullmatch(name) or not ObjectType(name).is_own_class:
             raise ValueError(f"{name[:100]!r} is not the full name of one of your classes, such as com.example.Order")
+        if _INNER_CLASS.search(name):
+            raise ValueError(f"{name[:100]} {_WRITE_DOLLAR}")
         for field, text in fields.items():
             try:
                 _check_field(text, classes)
@@ -69,6 +73,8 @@ def check_classes(classes: Any) -> None:
 def _check_field(text: Any, classes: OwnClasses) -> None:
     if type(text) is not str or len(text) > _MAX_TYPE_LENGTH or _read_type(text) is None:
         raise ValueError("needs a type as Java writes it, such as long, Date or List<com.example.Item>")
+    if _INNER_CLASS.search(text):
+        raise ValueError(_WRITE_DOLLAR)
     if _RAW_COLLECTION.search(text):
         raise ValueError("needs the type of its items, as in List<Long>")
     for name, _ in _NAME_WITH_BRACKETS.findall(_drop_wildcards(text)):
@@ -106,6 +112,18 @@ def find_field(owner: ObjectType, name: str, classes: OwnClasses) -> ObjectType 
     fields = classes.get(owner.name)
     text = fields.get(name) if type(fields) is dict else None
     return _read_type(text) if type(text) is str else None
+
+
+def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
+    """Raise `EvaluationError` unless Java has null for a property that the JSON lacks, or its class is not declared."""
+    fields = classes.get(owner.name)
+    if type(fields) is not dict:
+        return
+    if name not in fields or str(fields[name]).strip() in _PRIMITIVE_LETTERS:
+        raise EvaluationError(
+            f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has, or, if the field "
+            f"is left out when it is null, declare it in {VARIABLE_NAME} with a class such as String or Long"
+        )
 
 
 def is_quoted_number(value: Any, field: ObjectType) -> bool:

@@ -31,6 +31,8 @@ def declare(scenario, classes):
         ({ORDER: {"ids": "List<Long>[]"}}, "needs a type"),
         ({ORDER: {"id": "private long"}}, "needs a type"),
         ({ORDER: {"ids": "Map<Long, java.util.List>"}}, "needs the type of its items"),
+        ({"com.shop.Order.Line": {}}, "has a dot before an inner class"),
+        ({ORDER: {"lines": "List<com.shop.Order.Line>"}}, "has a dot before an inner class"),
         ({ORDER: {"id": "Lung"}}, "the unknown type Lung"),
         ({ORDER: {"items": "List<Item>"}}, "the unknown type Item. Give a class of your own with its package"),
         ({ORDER: {"at": "java.sql.Timestamp"}}, "or write Object"),
@@ -98,6 +100,21 @@ def test_a_field_whose_json_does_not_fit_its_type_gives_an_incident():
     message = evaluate("order.due", {"due": "Date"}, {"due": "31.12.2030"})
 
     assert "declares the field 'due' of com.shop.Order as a java.util.Date, but its JSON is none" in message
+
+
+@pytest.mark.parametrize("fields", [{}, {"retries": "int"}])
+def test_a_property_that_the_json_lacks_gives_an_incident_unless_it_can_be_null(fields):
+    assert "the JSON of com.shop.Order has no 'retries'" in evaluate("order.retries lt 3", fields, {})
+    assert evaluate("order.retries == null", {"retries": "Integer"}, {}) is True
+
+
+def test_the_order_of_an_enum_gives_an_incident():
+    order = {"state": "NEW", "next": "APPROVED"}
+    fields = dict.fromkeys(order, "com.shop.State")
+
+    assert "orders the constants of an enum" in evaluate("order.state lt order.next", fields, order)
+    assert evaluate("order.state.toString() > order.next.toString()", fields, order) is True
+    assert evaluate("order.state > order.next", dict.fromkeys(order, "String"), order) is True
 
 
 @pytest.mark.parametrize(("classes", "count"), [({}, 0), ({ORDER: {"due": "Date"}}, 0), ({ORDER: {"id": "long"}}, 1)])
