@@ -33,6 +33,8 @@ from tools.bench.support.pairs import interleaved, ratio_of
 from tools.bench.support.sizes import sized
 
 _SCOPES = ("clusters:read", "workflows:read", "workflows:write", "models:write")
+# That of the JVM in `engine/tests/servers/camunda7.py`. An import stops until its cluster has a zone.
+_SOURCE_ZONE = "Europe/Berlin"
 _MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="bench"
 xmlns:camunda="http://camunda.org/schema/1.0/bpmn"><message id="cancel" name="cancel"/>
 <process id="order" isExecutable="true"><startEvent id="start"/>
@@ -92,6 +94,7 @@ class _Importer:
         cluster_id = create_cluster(self._owner)["cluster"]["id"]
         read = partial(self._owner.api, "GET", f"/clusters/{cluster_id}")
         wait_for(lambda: read()["phase"] == "healthy" or None, seconds=120, what="A healthy cluster")
+        self._owner.api("POST", f"/clusters/{cluster_id}/view/time-zone", {"time_zone": _SOURCE_ZONE})
         seconds, importer, node = zip(
             *(self._run(step, cluster_id, count) for step in ("stage", "commit")), strict=True
         )
