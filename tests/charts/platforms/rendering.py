@@ -40,10 +40,10 @@ def render_flowplane(helm: str, platform: str) -> list[Object]:
 
 
 @cache
-def render_engine(helm: str, platform: str) -> list[Object]:
+def render_engine(helm: str, platform: str, **values: object) -> list[Object]:
     """Return a single node's objects, with the region's values that Flowplane's chart hands to the worker."""
     regions = get_object(render_flowplane(helm, platform), "ConfigMap", "regions")
-    return cases.render(helm, cases.minimal(**yaml.safe_load(regions["data"]["north.yaml"])))
+    return cases.render(helm, cases.minimal(**yaml.safe_load(regions["data"]["north.yaml"]) | values))
 
 
 def find_rules(objects: list[Object], policy: str) -> list[Object]:
