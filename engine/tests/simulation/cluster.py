@@ -192,7 +192,9 @@ class Cluster(logging.Handler):
             result = command(engine, *arguments, **options)
             for value in (*arguments, *options.values()):
                 if isinstance(value, bytes) and (name := COMMAND_NAME.search(value)):
-                    self.executed_at[name[1].decode()] = self.loop.time()
+                    # Commands that an outage has held up run at one virtual time, and the twin needs their order.
+                    latest = max(self.executed_at.values(), default=0)
+                    self.executed_at[name[1].decode()] = max(self.loop.time(), latest + 1e-6)
             return result
 
         return run_and_note
