@@ -40,10 +40,14 @@ def render_flowplane(helm: str, platform: str) -> list[Object]:
 
 
 @cache
-def render_engine(helm: str, platform: str, **values: object) -> list[Object]:
+def render_engine(helm: str, platform: str, *, stays_awake: bool = False) -> list[Object]:
     """Return a single node's objects, with the region's values that Flowplane's chart hands to the worker."""
     regions = get_object(render_flowplane(helm, platform), "ConfigMap", "regions")
-    return cases.render(helm, cases.minimal(**yaml.safe_load(regions["data"]["north.yaml"]) | values))
+    values = yaml.safe_load(regions["data"]["north.yaml"])
+    if stays_awake:
+        # The worker gives this value to each cluster that does not sleep, whatever its region says.
+        values["sleep"] = {"keepInPlace": True}
+    return cases.render(helm, cases.minimal(**values))
 
 
 def find_rules(objects: list[Object], policy: str) -> list[Object]:

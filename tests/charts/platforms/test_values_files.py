@@ -42,8 +42,7 @@ def test_the_api_servers_agents_reach_the_management_port(helm: str, platform: s
 
 @pytest.mark.parametrize("platform", PLATFORMS)
 def test_autoscalers_leave_a_single_node_in_place(helm: str, platform: str) -> None:
-    # Flowplane gives this value to each cluster that does not sleep, whatever its region says.
-    objects = render_engine(helm, platform, sleep={"keepInPlace": True})
+    objects = render_engine(helm, platform, stays_awake=True)
     template = get_object(objects, "StatefulSet", "engine")["spec"]["template"]
     assert template["metadata"]["annotations"]["karpenter.sh/do-not-disrupt"] == "true"
     assert template["metadata"]["annotations"]["cluster-autoscaler.kubernetes.io/safe-to-evict"] == "false"
