@@ -1,6 +1,7 @@
 // The names of Java's classes, as in `java.util.ArrayList<java.lang.Long>`. Items of several classes follow in braces,
 // by their keys or positions: `java.util.HashMap<java.lang.String,java.lang.Object>{"id":java.lang.Long}`.
 const PRIMITIVES = { Z: "Boolean", S: "Short", I: "Integer", J: "Long", F: "Float", D: "Double" };
+const BOXES = new Map(Object.values(PRIMITIVES).map((name) => [name === "Integer" ? "int" : name.toLowerCase(), name]));
 const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
 // The classes that Jackson reads as an ArrayList or a LinkedHashMap.
 const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedHashMap))$/;
@@ -25,7 +26,7 @@ export class JavaClass {
 
   get isUsual() { return USUAL.test(this.name); }
   // An application's own map, such as Camunda's VariableMapImpl, says so in its name.
-  get isOfApplication() { return this.name in declared.classes || !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
+  get isOfApplication() { return this.isDeclared || !/^(java\.|\[|$)|Map(Impl)?$/.test(this.name); }
 
   // Whether a declaration leaves nothing to a guess. `Object` stands for any class that is unknown.
   get isExact() {
@@ -36,7 +37,15 @@ export class JavaClass {
   // Returns the class that the cluster has for a field, or undefined.
   findField(name) {
     const fields = declared.classes[this.name] ?? {};
-    return this.members.get(name) ?? (Object.hasOwn(fields, name) ? readClass(fields[name]) : undefined);
+    if (this.members.has(name) || !Object.hasOwn(fields, name)) return this.members.get(name);
+    return readClass(BOXES.has(fields[name]) ? `java.lang.${BOXES.get(fields[name])}` : fields[name]);
+  }
+
+  get isDeclared() { return this.name in declared.classes; }
+
+  // The declared fields that can be null, which an application may leave out of its JSON.
+  listNullableFields() {
+    return Object.entries(declared.classes[this.name] ?? {}).filter(([, type]) => !BOXES.has(type)).map(([name]) => name);
   }
 
   // How a set or a map of this class lists its entries.

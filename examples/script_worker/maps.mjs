@@ -207,14 +207,25 @@ export class ApplicationObject extends JavaObject {
     return value;
   }
 
+  // The JSON may leave out a field that is null.
+  #findField(isWanted) {
+    const absent = this.type.listNullableFields().map((key) => ({ key, value: null }));
+    return [...this.table.listInAnyOrder(), ...absent].find(({ key }) => isWanted(key));
+  }
+
   read(name) {
-    const field = this.table.find(name);
-    return field ? this.#readField(field) : this.#findAccessor(name) ?? super.read(name);
+    const field = this.#findField((key) => key === name);
+    if (field) return this.#readField(field);
+    const found = this.#findAccessor(name) ?? super.read(name);
+    if (found === undefined && this.type.isDeclared) {
+      throw new Unsupported(`The JSON of ${this.type.name} has no ${name}. Use the name that it has. ${DECLARE}`);
+    }
+    return found;
   }
 
   #findAccessor(name) {
     const [, verb, property] = /^(get|is|set)([A-Z].*)/.exec(name) ?? [];
-    const field = verb && this.table.listInAnyOrder().find(({ key }) => key.toLowerCase() === property.toLowerCase());
+    const field = verb && this.#findField((key) => key.toLowerCase() === property.toLowerCase());
     if (!field) return undefined;
     if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
     if (!this.type.findField(field.key) && !isEvidentField(field.value)) {
@@ -224,6 +235,7 @@ export class ApplicationObject extends JavaObject {
   }
 
   write(name, value) {
+    if (!this.table.find(name) && this.type.findField(name)) this.table.add(makeEntry(name, null));
     const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`, "Set a variable of its own.");
     const className = this.type.findField(name)?.name;
     const isNumber = typeof toPlain(value) === "number" && NUMBER_CLASSES.includes(className);

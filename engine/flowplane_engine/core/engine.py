@@ -98,7 +98,6 @@ from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.dmn.camunda7_values import read_dates, select_typed
 from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
-from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 from flowplane_engine.languages.variable_types import detach_types
 
@@ -635,13 +634,12 @@ class Engine:
         self._execution.last_process_id = decision.id
         variables, types = detach_types(variables)
         zone = select_zone(decision, self.state.controls.time_zone)
-        platform = self.state.cluster_variables.platform
+        context = Context({}, self.state.now, self.state.cluster_variables.platform, zone)
         has_opaque = decision.file.is_camunda7
         try:
-            given = read_dates(decode_json(variables), types or {}, zone, find_classes(platform), has_opaque=has_opaque)
+            context.variables = read_dates(decode_json(variables), types or {}, zone, context, has_opaque=has_opaque)
         except EvaluationError as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The variables are invalid: {error}.") from None
-        context = Context(given, self.state.now, platform, zone)
         evaluation = evaluate(decision, context, select_typed(variables, types or {}))
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 

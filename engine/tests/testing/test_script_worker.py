@@ -319,13 +319,14 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
             longs.contains(invoice.getId()), longs.contains(invoice.getCount()), invoice.getDue() < later,
             invoice.getDue().before(later), invoice.getNames().get(seven), invoice.getTags().contains("a"),
             invoice.getParts().get(0).getDue().getTime(), uuids.contains(invoice.getReference()),
+            invoice.getParts().get(1).getDue() === null,
         ].join());
         execution.setVariable("id", invoice.getId());
         execution.setVariable("part", invoice.getParts().get(0));
         invoice.setId(8);
     """
     expressions = ["found", "id", "longs.contains(part.id)", "longs.indexOf(invoice.id)", "invoice.due == day"]
-    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true"
+    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true,true"
     expected = [("String", found), ("Long", 7), ("Boolean", True), ("Integer", 1), ("Boolean", True)]
 
     with own_classes.declaring(api):
@@ -343,6 +344,21 @@ def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
 
     assert json.loads(changed["invoice"]["value"]) == {"id": 8} | others
     assert changed["invoice"]["valueInfo"] == given["invoice"]["valueInfo"]
+
+
+@pytest.mark.parametrize(
+    ("script", "message"),
+    [
+        ("invoice.partCount", "has no partCount"),
+        ("invoice.getPartCount()", "member getPartCount"),
+        ("invoice.parts[1].getCount()", "member getCount"),
+    ],
+)
+def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_incident(api, script, message):
+    with own_classes.declaring(api):
+        outcome, _ = run(api, script, own_classes.WITH_INVOICE)
+
+    assert message in outcome
 
 
 @pytest.mark.parametrize("script", ["order.getId()", "order.paid < later"])

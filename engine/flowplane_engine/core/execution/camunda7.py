@@ -17,7 +17,6 @@ from flowplane_engine.languages.dmn.camunda7_values import read_stored
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import JuelExpression, Stored, list_items
-from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split_list
 
 if TYPE_CHECKING:
@@ -89,7 +88,7 @@ def read_decision_variables(context: Context, zone: str, *, has_opaque: bool) ->
         stored = host.get_variable(name, is_local=False)
         assert stored is not None
         context.spend(1 + len(stored.json) // 20)
-        return read_stored(stored, zone, find_classes(context.platform), has_opaque=has_opaque)
+        return read_stored(stored, zone, context, has_opaque=has_opaque)
 
     context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 

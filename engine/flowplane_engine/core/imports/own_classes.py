@@ -37,16 +37,18 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
             continue
         # No expression can read such a value either.
         with suppress(msgspec.DecodeError, RecursionError):
-            for class_name, field in list_undeclared(msgspec.json.decode(split(values)[name]), known, classes):
-                missing[class_name].add(field)
+            for class_name, field in set(list_undeclared(msgspec.json.decode(split(values)[name]), known, classes)):
+                # Only a declared class refuses a property that its JSON lacks, so each in use needs a declaration.
+                if _may_read(scope, field or name):
+                    missing[class_name].add(field[:100])
     needs = []
     for class_name, fields in sorted(missing.items()):
-        if read := sorted(field[:100] for field in fields if _may_read(scope, field)):
-            needs.append(f"{_join(read, ', ')} of {class_name[:200]}")
+        names = _join(sorted(fields - {""}), ", ") or "the properties"
+        needs.append(f"{names} of {class_name[:200]}")
     if needs:
         raise CannotMove(
             f"Its model may read {_join(needs, '; ')}, and JSON does not tell the Java type of a field. "
-            f"Declare these fields in the cluster variable {VARIABLE_NAME}, "
+            f"Declare these classes and fields in the cluster variable {VARIABLE_NAME}, "
             'as in {"com.example.Order": {"id": "Long", "due": "Date"}}.'
         )
 

@@ -14,7 +14,6 @@ from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, 
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
 from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map, type_of
 from flowplane_engine.languages.juel.coercion import write_double
-from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import fits_type
@@ -108,11 +107,10 @@ def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, 
     """Return the variables that a result gives to later decisions, for FEEL and for JUEL: one for each output."""
     values: dict[str, list[Any]] = {}
     suppliers: dict[str, list[Supplier]] = {}
-    classes = find_classes(context.platform)
     for row in _list_cells(found):
         for name, cell in row.items():
             stored = _find_java_value(found, cell)
-            value = read_stored(stored, context.zone, classes, has_opaque=True) if stored else cell.value
+            value = read_stored(stored, context.zone, context, has_opaque=True) if stored else cell.value
             values.setdefault(name, []).append(value)
             suppliers.setdefault(name, []).append(supply(cell.value, cell.type_ref, cell.formula, context))
     table = found.decision.logic

@@ -13,7 +13,6 @@ from flowplane_engine.languages.feel.values import is_in
 from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.object_types import OBJECT
-from flowplane_engine.languages.juel.own_classes import find_classes
 from flowplane_engine.languages.juel.stored import load
 
 
@@ -86,4 +85,4 @@ class JuelFormula(JuelExpression):
         # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
         if self.type_ref == "string" and stored.type.startswith(OBJECT) and stored.json != b"null":
             return to_text(load(stored), context)
-        return read_stored(stored, context.zone, find_classes(context.platform), has_opaque=self.is_input)
+        return read_stored(stored, context.zone, context, has_opaque=self.is_input)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.bpmn.assignments import read_time, write_time
@@ -20,7 +21,13 @@ from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field, is_quoted_number, refuse_field
+from flowplane_engine.languages.juel.own_classes import (
+    check_absent,
+    find_classes,
+    find_field,
+    is_quoted_number,
+    refuse_field,
+)
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.local_times import to_local
 from flowplane_engine.languages.variable_json import split
@@ -48,13 +55,13 @@ def write_date(value: Any, zone: str) -> str:
 
 
 def read_dates(
-    variables: Mapping[str, Any], types: Mapping[str, str], zone: str, classes: OwnClasses, *, has_opaque: bool
+    variables: Mapping[str, Any], types: Mapping[str, str], zone: str, context: Context, *, has_opaque: bool
 ) -> dict[str, Any]:
     """Return the variables for a decision, in which each Date is a date and time of FEEL."""
     values = dict(variables)
     for name, stored_type in types.items():
         if name in values:
-            values[name] = _apply_type(values[name], stored_type, zone, classes, has_opaque)
+            values[name] = _apply_type(values[name], stored_type, zone, context, has_opaque)
     return values
 
 
@@ -65,35 +72,38 @@ def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored
     return {name: Stored(bytes(json), types[name]) for name, json in split(variables).items() if name in types}
 
 
-def read_stored(stored: Stored, zone: str, classes: OwnClasses, *, has_opaque: bool) -> Any:
+def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool) -> Any:
     """Return a variable as FEEL in a decision sees it. `has_opaque` is as for `read_objects`."""
-    return _apply_type(decode_json(stored.json), stored.type, zone, classes, has_opaque)
+    return _apply_type(decode_json(stored.json), stored.type, zone, context, has_opaque)
 
 
-def _apply_type(value: Any, stored_type: str, zone: str, classes: OwnClasses, has_opaque: bool) -> Any:
+def _apply_type(value: Any, stored_type: str, zone: str, context: Context, has_opaque: bool) -> Any:
+    classes = find_classes(context.platform)
     value = read_objects(value, stored_type, classes, has_opaque=has_opaque)
     known = _DATE if stored_type == "Date" else read_object_type(stored_type)
     if known is _DATE or _DATE.name in stored_type or (classes and known.has_own_class):
-        return _find_dates(value, known, zone, classes)
+        return _find_dates(value, known, zone, context)
     return value
 
 
-def _find_dates(value: Any, known: ObjectType, zone: str, classes: OwnClasses) -> Any:
+def _find_dates(value: Any, known: ObjectType, zone: str, context: Context) -> Any:
     if type(value) in (str, int) and known.name == _DATE.name:
         with suppress(ValueError, OverflowError):
             return read_date(write_iso(from_millis(value)) if type(value) is int else value, zone)
     if type(value) is list and not known.has_evident_items:
-        return [_find_dates(item, known.find_item(position), zone, classes) for position, item in enumerate(value)]
+        return [_find_dates(item, known.find_item(position), zone, context) for position, item in enumerate(value)]
     if type(value) is dict and value is not OPAQUE and not known.has_evident_items:
-        return {key: _read_field(item, known, key, zone, classes) for key, item in value.items()}
+        value = {key: _read_field(item, known, key, zone, context) for key, item in value.items()}
+        if known.is_own_class:
+            context.add_object(value, partial(check_absent, known, classes=find_classes(context.platform)))
     return value
 
 
-def _read_field(value: Any, owner: ObjectType, name: str, zone: str, classes: OwnClasses) -> Any:
-    field = find_field(owner, name, classes) or ANY
+def _read_field(value: Any, owner: ObjectType, name: str, zone: str, context: Context) -> Any:
+    field = find_field(owner, name, find_classes(context.platform)) or ANY
     if owner.is_own_class and is_quoted_number(value, field):
         return decode_json(value.encode())
-    found = _find_dates(value, field, zone, classes)
+    found = _find_dates(value, field, zone, context)
     if owner.is_own_class and field.name == _DATE.name and type(found) in (str, int):
         raise refuse_field(owner, name, field)
     return found

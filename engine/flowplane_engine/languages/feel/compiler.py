@@ -132,8 +132,11 @@ class Compiler:
             if value is not _NOTHING:
                 return value
             # In a filter, the name may be a property of the item.
-            if is_in_filter and _look_up(frame, "item") is OPAQUE:
-                refuse_opaque(f"the item with {name!r}")
+            if is_in_filter:
+                item = _look_up(frame, "item")
+                if item is OPAQUE:
+                    refuse_opaque(f"the item with {name!r}")
+                frame.context.check_absent(item, name)
             return frame.context.null(f"there is no variable {name!r}")
 
         return find_variable
@@ -237,7 +240,10 @@ class Compiler:
         def evaluate(frame: Frame) -> Any:
             value = subject(frame)
             if type(value) is dict:
-                return value[name] if name in value else frame.context.null(f"there is no {name!r}{location}")
+                if name in value:
+                    return value[name]
+                frame.context.check_absent(value, name)
+                return frame.context.null(f"there is no {name!r}{location}")
             if type(value) in WITHOUT_PROPERTIES:
                 return frame.context.null(f"a {type_name(value)} has no {name!r}{location}")
             try:

@@ -36,6 +36,7 @@ class Context:
         "instance",
         "notes",
         "now_ms",
+        "objects",
         "pattern_seconds",
         "platform",
         "size",
@@ -73,6 +74,8 @@ class Context:
         self.host: Any = None
         # Whether the values that JUEL has just evaluated come from an application's own class. See `juel.guesses`.
         self.guesses_classes = False
+        # The contexts that stand for Java objects, by their ids. Each is kept, so that no other can get its id.
+        self.objects: dict[int, tuple[dict[str, Any], Callable[[str], None]]] | None = None
         # The element instance, if there is one, whose process instance FEEL reads as `camunda.processInstance`.
         self.instance: Any = None
 
@@ -98,6 +101,17 @@ class Context:
             raise EvaluationError("the expression takes too many steps")
         if self.size < 0:
             raise EvaluationError("the expression produces too much data")
+
+    def add_object(self, value: dict[str, Any], check: Callable[[str], None]) -> None:
+        """Note a context that may lack properties which its Java object has. `check` gets the name of each."""
+        if self.objects is None:
+            self.objects = {}
+        self.objects[id(value)] = value, check
+
+    def check_absent(self, value: Any, name: str) -> None:
+        """Raise `EvaluationError` if a value lacks an entry that would not be null in Java."""
+        if self.objects is not None and id(value) in self.objects:
+            self.objects[id(value)][1](name)
 
     def null(self, reason: str) -> Any:
         """Return null, and record the reason in case null turns out to be an error."""

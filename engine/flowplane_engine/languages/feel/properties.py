@@ -75,9 +75,11 @@ def read_property(value: Any, name: str, context: Context) -> Any:
     if type(value) is list:
         context.spend(len(value), 10 * len(value))
         return [
-            item.get(name) if type(item) is dict and item is not OPAQUE else read_property(item, name, context)
-            for item in value
+            item[name] if type(item) is dict and name in item else read_property(item, name, context) for item in value
         ]
     if value is OPAQUE:
         refuse_opaque(f"the item with {name!r}")
+    if type(value) is dict:
+        context.check_absent(value, name)
+        return value.get(name)
     return None if value is None or type(value) in WITHOUT_PROPERTIES else _PARTS[type(value)][name](value)

@@ -119,7 +119,7 @@ def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
     fields = classes.get(owner.name)
     if type(fields) is not dict:
         return
-    if name not in fields or str(fields[name]).strip() in _PRIMITIVE_LETTERS:
+    if name not in fields or _is_primitive(fields[name]):
         raise EvaluationError(
             f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has, or, if the field "
             f"is left out when it is null, declare it in {VARIABLE_NAME} with a class such as String or Long"
@@ -140,23 +140,35 @@ def refuse_field(owner: ObjectType, name: str, field: ObjectType) -> EvaluationE
 
 
 def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str]]:
-    """Return the declarations with the names that an `objectTypeName` has."""
+    """Return the declarations with the names that an `objectTypeName` has. A primitive type keeps its own name."""
     described: dict[str, dict[str, str]] = {}
     for class_name, fields in classes.items():
-        for name in fields if type(fields) is dict else ():
+        if type(fields) is not dict:
+            continue
+        described[class_name] = {}
+        for name, text in fields.items():
             if found := find_field(ObjectType(class_name), name, classes):
-                described.setdefault(class_name, {})[name] = found.write()
+                described[class_name][name] = text.strip() if _is_primitive(text) else found.write()
     return described
 
 
+def _is_primitive(text: Any) -> bool:
+    return str(text).strip() in _PRIMITIVE_LETTERS
+
+
 def list_undeclared(value: Any, known: ObjectType, classes: OwnClasses) -> Iterator[tuple[str, str]]:
-    """Yield the class and the name of each field in decoded JSON that needs a declaration and has none."""
+    """Yield the class and the name of each field in decoded JSON that needs a declaration and has none.
+
+    The name is "" for a class that is not declared at all.
+    """
     if not known.has_own_class:
         return
     if type(value) is list:
         for position, item in enumerate(value):
             yield from list_undeclared(item, known.find_item(position), classes)
     if type(value) is dict:
+        if known.is_own_class and known.name not in classes:
+            yield known.name, ""
         for name, item in value.items():
             if field := find_field(known, name, classes):
                 yield from list_undeclared(item, field, classes)

@@ -165,11 +165,17 @@ def test_an_import_names_the_undeclared_fields_that_a_model_may_read(following, 
 @pytest.mark.parametrize(
     ("expression", "class_name"),
     [
-        ("${order.name} ${order.isPaid} ${order.note}", ORDER),
-        ("${order} ${execution.id}", ORDER),
+        ("${other} ${execution.id}", ORDER),
         ("${order.id}", "java.util.HashMap"),
         ("${order.id}", "org.operaton.bpm.engine.variable.impl.VariableMapImpl"),
     ],
 )
 def test_an_import_needs_no_declaration_for_other_fields(expression, class_name):
     assert stage(reading(expression), class_name, FIELDS).refusal == ""
+
+
+def test_an_import_needs_the_class_itself_because_its_json_may_lack_a_property():
+    following = reading("${order.name} ${order.isPaid} ${order.note} ${order.renamed}")
+
+    assert "may read the properties of com.shop.Order," in stage(following, ORDER, FIELDS).refusal
+    assert stage(following, ORDER, FIELDS, {ORDER: {}}).refusal == ""

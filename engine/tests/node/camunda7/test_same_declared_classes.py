@@ -124,6 +124,8 @@ def decide(api, name, decision):
         "list contains(invoice.reminders, day)",
         "invoice.price * 3 = 59.97",
         "invoice.parts[1].count = 3",
+        "invoice.parts[2].due = null",
+        "invoice.parts.reference = [null, null]",
     ],
 )
 def test_feel_sees_a_field_in_its_class(api, name, condition):
@@ -136,6 +138,26 @@ def test_a_cell_compares_a_date_field(api, name, source_type):
     decision = table(name, "invoice.due", {"result": "boolean"}, rules, source_type=source_type, hitPolicy="FIRST")
 
     assert decide(api, name, decision) == ["is true"]
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "invoice.partCount = 2",
+        "invoice.parts[2].count = 0",
+        "sum(invoices.partCount) = 2",
+        "count(invoices[partCount = 2]) = 1",
+        'get value(invoice, "partCount") = 2',
+    ],
+)
+def test_feel_gives_an_incident_for_a_property_that_only_the_class_has(api, ours, name, condition):
+    names = decide(api, name, literal(name, "result", condition))
+
+    if api is ours:
+        (incident,) = api.get("incident", processDefinitionKeyIn=name)
+        assert f"the JSON of {INVOICE_CLASS} has no" in incident["incidentMessage"]
+    else:
+        assert names == ["is true"]
 
 
 def test_a_client_evaluates_a_decision_with_a_declared_field(ours, name):

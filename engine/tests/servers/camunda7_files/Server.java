@@ -1,5 +1,6 @@
 package camunda7;
 
+import com.fasterxml.jackson.annotation.JsonIgnore;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServlet;
@@ -116,6 +117,8 @@ public class Server {
     public List<Date> getReminders() { return reminders; }
     public Map<Long, String> getNames() { return names; }
     public List<Invoice> getParts() { return parts; }
+    @JsonIgnore
+    public int getPartCount() { return parts == null ? 0 : parts.size(); }
     public void setId(long id) { this.id = id; }
   }
 

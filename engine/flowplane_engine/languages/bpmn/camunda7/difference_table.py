@@ -333,7 +333,7 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "with the properties of its JSON. Any other is null, except that JUEL gives an incident for a declared class. "
+        "with the properties of its JSON. Any other gives an incident, or null until you declare the class. "
         "Its text is that of a map, it equals a map with the same entries, and an enum in it is the text of its name.",
         reason=_DEPENDS_ON_VALUES,
     )

@@ -4,24 +4,27 @@ from __future__ import annotations
 
 from typing import Any
 
+from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.functions.registry import builtin
 
 
-@builtin("get value(context: context, key: string)")
-@builtin("get value(m: context, key: string)")
-def get_value(context: dict[str, Any], key: str) -> Any:
+@builtin("get value(context: context, key: string)", takes_context=True)
+@builtin("get value(m: context, key: string)", takes_context=True)
+def get_value(context: Context, entries: dict[str, Any], key: str) -> Any:
     """Return the value of a key, or null without it."""
-    return context.get(key)
+    if key not in entries:
+        context.check_absent(entries, key)
+    return entries.get(key)
 
 
-@builtin("get value(context: context, keys: list)")
-def get_value_by_path(context: Any, keys: list[str]) -> Any:
+@builtin("get value(context: context, keys: list)", takes_context=True)
+def get_value_by_path(context: Context, value: Any, keys: list[str]) -> Any:
     """Return the value at the end of a path of keys, or null without it."""
     for key in keys:
-        if type(context) is not dict:
+        if type(value) is not dict:
             return None
-        context = context.get(key)
-    return context if keys else None
+        value = get_value(context, value, key)
+    return value if keys else None
 
 
 @builtin("get entries(context: context)")
