@@ -182,7 +182,7 @@ export class JavaMap extends JavaObject {
 // The worker has only the JSON of such an object. It gives each property a public field, a getter and a setter.
 export class ApplicationObject extends JavaObject {
   static noun = "an object of an application's class";
-  static advice = "Read and set its properties one by one.";
+  static advice = "Use the properties of its JSON, and declare one that it leaves out in the cluster variable JAVA_CLASSES.";
 
   keyClass = STRING;
 
@@ -236,7 +236,7 @@ export class ApplicationObject extends JavaObject {
 
   write(name, value) {
     if (!this.table.find(name) && this.type.findField(name)) this.table.add(makeEntry(name, null));
-    const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`, "Set a variable of its own.");
+    const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`);
     const className = this.type.findField(name)?.name;
     const isNumber = typeof toPlain(value) === "number" && NUMBER_CLASSES.includes(className);
     if (isNumber && !Number.isInteger(toPlain(value)) && ![FLOAT, DOUBLE].includes(className)) {

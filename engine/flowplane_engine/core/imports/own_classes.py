@@ -49,7 +49,7 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
         raise CannotMove(
             f"Its model may read {_join(needs, '; ')}, and JSON does not tell the Java type of a field. "
             f"Declare these classes and fields in the cluster variable {VARIABLE_NAME}, "
-            'as in {"com.example.Order": {"id": "Long", "due": "Date"}}.'
+            'as in {"com.example.Order": {"id": "Long", "due": "Date"}}. A class without a named field needs only {}.'
         )
 
 

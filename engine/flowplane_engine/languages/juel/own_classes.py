@@ -119,11 +119,14 @@ def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
     fields = classes.get(owner.name)
     if type(fields) is not dict:
         return
-    if name not in fields or _is_primitive(fields[name]):
+    lack = f"the JSON of {owner.name[:100]} has no {name[:100]!r}"
+    if name not in fields:
         raise EvaluationError(
-            f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has, or, if the field "
-            f"is left out when it is null, declare it in {VARIABLE_NAME} with a class such as String or Long"
+            f"{lack}. Use the name that the JSON has. If the application leaves the field out, declare it in "
+            f"{VARIABLE_NAME} with its Java type"
         )
+    if _is_primitive(fields[name]):
+        raise EvaluationError(f"{lack}, and only the class knows that field's initial value. Add it to the variable")
 
 
 def is_quoted_number(value: Any, field: ObjectType) -> bool:

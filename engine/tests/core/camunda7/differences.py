@@ -45,6 +45,10 @@ def handle(definition, event_id, interrupts):
     return node("subProcess", "handler", start, triggeredByEvent="true")
 
 
+def script(text):
+    return line(node("scriptTask", "it", tag("script", text), scriptFormat="javascript"))
+
+
 def with_input(value):
     return line(external("it", parameters({"value": value})))
 
@@ -155,9 +159,13 @@ EXAMPLES = {
         line(node("intermediateCatchEvent", "it", CONDITION.replace("late", "now().after(due)"))),
     ],
     Events.PASSED_CYCLE: [timer("R3/2030-01-01T00:00:00Z/PT1H"), timer("R/PT1H/2030-01-01T00:00:00Z")],
-    Scripts.REMOVED_VARIABLE: [
-        line(node("scriptTask", "it", tag("script", "execution.removeVariable(name)"), scriptFormat="javascript"))
+    Scripts.CHANGE_IN_PLACE: [
+        script("line.setQuantity(Math.max(0, count))"),
+        script("order.getLines().clear()"),
+        script("var first = lines[0]; first.count += 1"),
+        script("execution.getVariable('order').put('a', 1)"),
     ],
+    Scripts.REMOVED_VARIABLE: [script("execution.removeVariable(name)")],
     Events.TIME_ZONE: [
         timer("0 0 6 * * ?"),
         timer("${delayUntil}").replace(b"timeCycle", b"timeDate"),
@@ -190,6 +198,7 @@ EXAMPLES = {
     ],
     Expressions.UNDECLARED_FIELD: [
         with_input("Due on ${order.due}"),
+        script("order.getDue()"),
         with_input("${order.items[0].price * 3}"),
         decisions(literal("it", "late", "order.due < now()")),
         decisions(literal("it", "year", "order.due.year")),

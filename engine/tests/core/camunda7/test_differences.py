@@ -21,7 +21,7 @@ from tests.core.camunda7.build import (
     tag,
     undo_with,
 )
-from tests.core.camunda7.differences import CONDITION, ERROR, EXAMPLES, UNDO, handle, timer, trip, with_input
+from tests.core.camunda7.differences import CONDITION, ERROR, EXAMPLES, UNDO, handle, script, timer, trip, with_input
 
 ONE_ERROR = tag("errorEventDefinition", errorRef="error")
 ROWS = [row for section in Difference.__subclasses__() for row in section]
@@ -48,6 +48,7 @@ def test_a_difference_without_a_warning_says_why():
 COPYING = 'execution.setVariable("b", a)'
 ALIKE = {
     "a script's copy": line(node("scriptTask", "it", tag("script", COPYING), scriptFormat="javascript")),
+    "a script's own list": script("var all = []; all.push(order.id == 1); execution.setVariable('all', all)"),
     "an error's own code": line(external("a"), beside=node("boundaryEvent", "b", ONE_ERROR, attachedToRef="a")),
     "the id of the instance": with_input("${execution.processInstanceId} ${order.id == order.executionId}"),
     "a task's own variable": line(

@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
-from flowplane_engine.languages.bpmn.camunda7.difference_table import Scripts
+from flowplane_engine.languages.bpmn.camunda7.difference_table import Expressions, Scripts
 from flowplane_engine.languages.bpmn.camunda7.expressions import (
     Candidates,
     ComputedText,
@@ -21,7 +21,9 @@ from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
 from flowplane_engine.languages.bpmn.camunda7.script_needs import (
     LANGUAGES,
+    list_changed,
     list_needs,
+    name_property,
     removes_variable,
 )
 from flowplane_engine.languages.bpmn.camunda7_settings import ErrorDefinition
@@ -162,7 +164,13 @@ class ActivityReader:
         self._warn_of_worker("has a script", f"script:{language}")
         if removes_variable(script):
             self._source.warnings.add(self._xml, *Scripts.REMOVED_VARIABLE.describe())
-        if needs := list_needs(script):
+        if changed := list_changed(script):
+            self._source.warnings.add(self._xml, *Scripts.CHANGE_IN_PLACE.describe(name=repr(shorten(changed[0]))))
+        needs = list_needs(script)
+        if all(map(name_property, needs)):
+            for name in dict.fromkeys(map(name_property, needs)):
+                self._source.warnings.add(self._xml, *Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name))))
+        else:
             text = f"has a script that uses {shorten(', '.join(needs), 230)}, which the example worker lacks"
             self._source.warnings.add(
                 self._xml, WarningCode.MISSING_IN_WORKER, f"{text}: change the script or the worker"

@@ -201,6 +201,15 @@ class Scripts(Difference):
         warning="has a script that removes a variable, which gives an incident if that exists: set it to null instead",
         code=WarningCode.MISSING_IN_WORKER,
     )
+    CHANGE_IN_PLACE = Warned(
+        "A script that changes an object in place changes only that variable's JSON.",
+        "Until the next wait state, Camunda 7 shares one object between a variable and its copies, such as a loop's "
+        "item, an input parameter or a called process's variable. It also computes a getter such as `getLineCount()` "
+        "anew. Change the original variable, and set what a getter derives.",
+        place="a JavaScript task that may change a variable in place",
+        warning="has a script that changes {name} in place. Here that reaches neither an object that it was copied "
+        "from, nor a property that a getter computes",
+    )
 
 
 class Events(Difference):
@@ -334,14 +343,16 @@ class Expressions(Difference):
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
         "with the properties of its JSON. Any other gives an incident, or null until you declare the class. "
-        "Its text is that of a map, it equals a map with the same entries, and an enum in it is the text of its name.",
+        "Its text is that of a map, it equals a map with the same entries, and an enum in it is the text of its name, "
+        "also for a worker. A declared field that the JSON lacks is null, whatever its initial value is.",
         reason=_DEPENDS_ON_VALUES,
     )
     UNDECLARED_FIELD = Warned(
         "A field of your own class is what its JSON suggests,",
         "until you [declare it](../build/camunda7-classes.md). So a Date is a text or a number, and a BigDecimal "
         "computes as a Double.",
-        place="an element that computes with a property or writes it into a text, and a decision that has dates and "
+        place="an element that computes with a property or writes it into a text, a script that calls a getter, "
+        "and a decision that has dates and "
         "reads a property, until a class has a field of that name",
         warning="uses the property {name}. If that is a field of your own Java class, declare its type in the cluster "
         "variable JAVA_CLASSES, because JSON does not tell a Date or a BigDecimal",

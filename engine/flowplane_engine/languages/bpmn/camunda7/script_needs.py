@@ -78,6 +78,31 @@ _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 # A function, a class, a variable or a property that the script defines.
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
 _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
+_ACCESSOR: Final = re.compile(r"(?:get|is|set)([A-Z])(\w*)\(\)")
+# A name with the properties, calls and indexes behind it, and the sign of an assignment to those.
+_PATH: Final = re.compile(
+    rf"(?<!\.)({_NAME})((?: ?\. ?[\w$]++|\([^()]*+\)|\[[^\[\]]*+\])++)( ?(?:[-+*/]?=(?!=)|\+\+|--))?"
+)
+_CHANGING_METHOD: Final = re.compile(
+    r"\. ?(?:set\w*|put\w*|add|addAll|remove\w*|retainAll|clear|sort|push|pop|shift|unshift|splice)\b"
+)
+_NEW_OBJECT: Final = re.compile(rf"({_NAME}) ?= ?(?:new\b|[\[{{])")
+
+
+def list_changed(script: str) -> list[str]:
+    """Return the names whose objects it may change in place, unless it has made those itself."""
+    code = " ".join(_NO_CODE.sub(_keep_code, script).split())
+    # The methods of `execution` itself change no object, but one that it returns may be changed.
+    code = _EXECUTION_MEMBER.sub("execution", code)
+    own = set(_NEW_OBJECT.findall(code))
+    changed = (name for name, path, sign in _PATH.findall(code) if sign or _CHANGING_METHOD.search(path))
+    return [name for name in dict.fromkeys(changed) if name not in own and name not in _KEYWORDS]
+
+
+def name_property(need: str) -> str:
+    """Return the property of a need that may be a getter or a setter of an application's class, or ""."""
+    found = _ACCESSOR.fullmatch(need)
+    return found[1].lower() + found[2] if found else ""
 
 
 def removes_variable(script: str) -> bool:
