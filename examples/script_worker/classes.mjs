@@ -8,9 +8,19 @@ const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedH
 
 // The fields of the application's classes, as the running task has them from the cluster variable JAVA_CLASSES.
 const declared = { classes: Object.create(null) };
+const NO_FIELDS = new Map();
 
 export function declareClasses(classes = {}) {
-  declared.classes = Object.assign(Object.create(null), classes);
+  declared.classes = Object.create(null);
+  for (const [className, fields] of Object.entries(classes)) {
+    declared.classes[className] = new Map(Object.entries(fields).map(([name, text]) => [name, readDeclaration(text)]));
+  }
+}
+
+// The JSON of an initial value may follow the type, as in `int = 0`.
+function readDeclaration(text) {
+  const [, type, initial] = /^(.*?)(?: = (.*))?$/s.exec(text);
+  return { type: BOXES.has(type) ? `java.lang.${BOXES.get(type)}` : type, initial };
 }
 
 export class JavaClass {
@@ -36,17 +46,12 @@ export class JavaClass {
 
   // Returns the class that the cluster has for a field, or undefined.
   findField(name) {
-    const fields = declared.classes[this.name] ?? {};
-    if (this.members.has(name) || !Object.hasOwn(fields, name)) return this.members.get(name);
-    return readClass(BOXES.has(fields[name]) ? `java.lang.${BOXES.get(fields[name])}` : fields[name]);
+    const field = this.fields.get(name);
+    return this.members.get(name) ?? (field && readClass(field.type));
   }
 
   get isDeclared() { return this.name in declared.classes; }
-
-  // The declared fields that can be null, which an application may leave out of its JSON.
-  listNullableFields() {
-    return Object.entries(declared.classes[this.name] ?? {}).filter(([, type]) => !BOXES.has(type)).map(([name]) => name);
-  }
+  get fields() { return declared.classes[this.name] ?? NO_FIELDS; }
 
   // How a set or a map of this class lists its entries.
   get order() {

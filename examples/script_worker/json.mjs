@@ -15,9 +15,13 @@ const ISO_DATE = /^\d{4}-\d\d-\d\d(T|$)/;
 const TEXT = /"([^"\\]*(?:\\.[^"\\]*)*)"(\s*:)?/g;
 
 export function readJson(json, type = ANY) {
+  return convert(parse(json), type, false);
+}
+
+function parse(json) {
   // JavaScript would move the keys that are whole numbers to the front, so each key gets a prefix meanwhile.
   const marked = json.replace(TEXT, (text, key, colon) => (colon ? `"_${key}":` : text));
-  return convert(JSON.parse(marked, (_, part, { source }) => (typeof part === "number" ? JSON.rawJSON(source) : part)), type, false);
+  return JSON.parse(marked, (_, part, { source }) => (typeof part === "number" ? JSON.rawJSON(source) : part));
 }
 
 function convert(part, type, isInScriptValue) {
@@ -40,6 +44,9 @@ function convert(part, type, isInScriptValue) {
   if (Array.isArray(part)) {
     const items = part.map((item, index) => convert(item, type.findItem(index), isOfScript));
     return isOfScript ? Object.setPrototypeOf(items, realm.globals.Array.prototype) : restoreList(type, items);
+  }
+  for (const [name, { initial }] of type.fields) {
+    if (initial && !Object.hasOwn(part, `_${name}`)) part[`_${name}`] = parse(initial);
   }
   const pairs = Object.entries(part).map(([key, item]) => [key.slice(1), convertEntry(item, type, key.slice(1), isOfScript)]);
   if (isOfScript) return Object.setPrototypeOf(Object.fromEntries(pairs), realm.globals.Object.prototype);

@@ -182,7 +182,7 @@ export class JavaMap extends JavaObject {
 // The worker has only the JSON of such an object. It gives each property a public field, a getter and a setter.
 export class ApplicationObject extends JavaObject {
   static noun = "an object of an application's class";
-  static advice = "Use the properties of its JSON, and declare one that it leaves out in the cluster variable JAVA_CLASSES.";
+  static advice = "Use the properties of its JSON, or declare the initial value of one that it leaves out in JAVA_CLASSES.";
 
   keyClass = STRING;
 
@@ -207,28 +207,29 @@ export class ApplicationObject extends JavaObject {
     return value;
   }
 
-  // The JSON may leave out a field that is null.
-  #findField(isWanted) {
-    const absent = this.type.listNullableFields().map((key) => ({ key, value: null }));
-    return [...this.table.listInAnyOrder(), ...absent].find(({ key }) => isWanted(key));
+  #refuseAbsent(name) {
+    throw new Unsupported(
+      `The JSON of ${this.type.name} has no ${name}. Use the name that it has. If the application leaves the field out, `
+      + 'declare it in the cluster variable JAVA_CLASSES with its initial value, as in "Date = null" or "int = 0".',
+    );
   }
 
   read(name) {
-    const field = this.#findField((key) => key === name);
+    const field = this.table.find(name);
     if (field) return this.#readField(field);
     const found = this.#findAccessor(name) ?? super.read(name);
-    if (found === undefined && this.type.isDeclared) {
-      throw new Unsupported(`The JSON of ${this.type.name} has no ${name}. Use the name that it has. ${DECLARE}`);
-    }
-    return found;
+    return found === undefined && this.type.isDeclared ? this.#refuseAbsent(name) : found;
   }
 
   #findAccessor(name) {
     const [, verb, property] = /^(get|is|set)([A-Z].*)/.exec(name) ?? [];
-    const field = verb && this.#findField((key) => key.toLowerCase() === property.toLowerCase());
-    if (!field) return undefined;
-    if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
-    if (!this.type.findField(field.key) && !isEvidentField(field.value)) {
+    if (!verb) return undefined;
+    const keys = [...this.table.listInAnyOrder().map(({ key }) => key), ...this.type.fields.keys()];
+    const key = keys.find((it) => it.toLowerCase() === property.toLowerCase());
+    if (key === undefined) return undefined;
+    if (verb === "set") return (value) => this.write(key, toJava(value)) ?? null;
+    const field = this.table.find(key) ?? this.#refuseAbsent(key);
+    if (!this.type.findField(key) && !isEvidentField(field.value)) {
       throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
     }
     return () => this.#readField(field);

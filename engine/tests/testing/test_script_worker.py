@@ -319,15 +319,18 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
             longs.contains(invoice.getId()), longs.contains(invoice.getCount()), invoice.getDue() < later,
             invoice.getDue().before(later), invoice.getNames().get(seven), invoice.getTags().contains("a"),
             invoice.getParts().get(0).getDue().getTime(), uuids.contains(invoice.getReference()),
-            invoice.getParts().get(1).getDue() === null,
+            invoice.getParts().get(1).getDue() === null, invoice.getCurrency(), longs.contains(invoice.getAttempts()),
         ].join());
         execution.setVariable("id", invoice.getId());
         execution.setVariable("part", invoice.getParts().get(0));
         invoice.setId(8);
+        invoice.getRemarks().add("late");
     """
     expressions = ["found", "id", "longs.contains(part.id)", "longs.indexOf(invoice.id)", "invoice.due == day"]
-    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true,true"
+    expressions.append("invoice.remarks[0]")
+    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true,true,EUR,true"
     expected = [("String", found), ("Long", 7), ("Boolean", True), ("Integer", 1), ("Boolean", True)]
+    expected.append(("String", "late"))
 
     with own_classes.declaring(api):
         for engine in (api, theirs):
@@ -338,8 +341,9 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
 def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
     others = {"due": due, "serial": 2**53 + 1, "parts": [{"id": 2**53 + 1}]}
     given = {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7} | others)}
+    fields = {"id": "long", "due": "Date", "parts": f"List<{own_classes.INVOICE_CLASS}>"}
 
-    with own_classes.declaring(api):
+    with own_classes.declaring(api, {own_classes.INVOICE_CLASS: fields}):
         _, changed = run(api, "invoice.setId(8)", given)
 
     assert json.loads(changed["invoice"]["value"]) == {"id": 8} | others
@@ -351,7 +355,8 @@ def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
     [
         ("invoice.partCount", "has no partCount"),
         ("invoice.getPartCount()", "member getPartCount"),
-        ("invoice.parts[1].getCount()", "member getCount"),
+        ("invoice.parts[1].getCount()", "has no count"),
+        ("invoice.parts[1].state", "with its initial value"),
     ],
 )
 def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_incident(api, script, message):
@@ -359,6 +364,14 @@ def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_inciden
         outcome, _ = run(api, script, own_classes.WITH_INVOICE)
 
     assert message in outcome
+
+
+def test_a_script_that_only_reads_an_initial_value_changes_no_variable(api):
+    with own_classes.declaring(api):
+        _, changed = run(api, "execution.setVariable('copy', invoice.currency)", own_classes.WITH_INVOICE)
+
+    assert changed["copy"]["value"] == "EUR"
+    assert "invoice" not in changed
 
 
 @pytest.mark.parametrize("script", ["order.getId()", "order.paid < later"])

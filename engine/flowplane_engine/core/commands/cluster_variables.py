@@ -14,7 +14,8 @@ from flowplane_engine.core.records.requests import ClusterVariable, SetClusterVa
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.languages.feel import EvaluationError, decode_json
-from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, check_classes
+from flowplane_engine.languages.juel.class_checks import check_classes
+from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens

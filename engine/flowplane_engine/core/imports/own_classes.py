@@ -5,21 +5,32 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from contextlib import suppress
-from functools import lru_cache
-from typing import TYPE_CHECKING, Final
+from functools import cache, lru_cache, partial
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from flowplane_engine.core.imports.documents import CannotMove
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.juel.object_types import read_object_type
-from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, OwnClasses, list_undeclared
+from flowplane_engine.languages.juel.own_classes import (
+    AS_IN_INITIAL,
+    VARIABLE_NAME,
+    OwnClasses,
+    find_field,
+    is_evident,
+    list_absent,
+    list_objects,
+)
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.juel.object_types import ObjectType
 
 _MAX_NAMES: Final = 40
 _WORD: Final = re.compile(r"\w+")
@@ -29,28 +40,51 @@ _COMPUTED_NAME: Final = re.compile(r"[\w)\]]\[\s*[^\s\d'\"]")
 
 def require_declared_fields(scope: ElementInstance, variables: bytes, classes: OwnClasses) -> None:
     """Check the variables of one scope, whose types are attached. Raises `CannotMove`."""
+    may_read = cache(partial(_may_read, scope))
+    undeclared: defaultdict[str, set[str]] = defaultdict(set)
+    absent: defaultdict[str, set[str]] = defaultdict(set)
+    for variable, value, owner in _list_objects(variables, classes):
+        # Only a declared class refuses a property that its JSON lacks, so each in use needs a declaration.
+        if owner.name not in classes and may_read(variable):
+            undeclared.setdefault(owner.name, set())
+        for name, item in value.items():
+            if not is_evident(item) and not find_field(owner, name, classes) and may_read(name):
+                undeclared[owner.name].add(name[:100])
+        for name, initial in list_absent(value, owner, classes).items():
+            if not initial and may_read(name):
+                absent[owner.name].add(name[:100])
+    if undeclared:
+        raise CannotMove(
+            f"Its model may read {_describe(undeclared)}, and JSON does not tell the Java type of a field. "
+            f"Declare these classes and fields in the cluster variable {VARIABLE_NAME}, "
+            'as in {"com.example.Order": {"id": "Long", "due": "Date"}}. A class without a named field needs only {}.'
+        )
+    if absent:
+        raise CannotMove(
+            f"Its model may read {_describe(absent)}, which its JSON leaves out. Camunda 7 gives such a field its "
+            f"initial value. Declare that value in the cluster variable {VARIABLE_NAME}, {AS_IN_INITIAL}."
+        )
+
+
+def _list_objects(variables: bytes, classes: OwnClasses) -> Iterator[tuple[str, dict[str, Any], ObjectType]]:
+    """Yield the objects of an application's classes, each with the name of its variable."""
     values, types = detach_types(variables)
-    missing: defaultdict[str, set[str]] = defaultdict(set)
     for name, stored_type in (types or {}).items():
         known = read_object_type(stored_type)
         if not known.has_own_class:
             continue
         # No expression can read such a value either.
         with suppress(msgspec.DecodeError, RecursionError):
-            for class_name, field in set(list_undeclared(msgspec.json.decode(split(values)[name]), known, classes)):
-                # Only a declared class refuses a property that its JSON lacks, so each in use needs a declaration.
-                if _may_read(scope, field or name):
-                    missing[class_name].add(field[:100])
-    needs = []
-    for class_name, fields in sorted(missing.items()):
-        names = _join(sorted(fields - {""}), ", ") or "the properties"
-        needs.append(f"{names} of {class_name[:200]}")
-    if needs:
-        raise CannotMove(
-            f"Its model may read {_join(needs, '; ')}, and JSON does not tell the Java type of a field. "
-            f"Declare these classes and fields in the cluster variable {VARIABLE_NAME}, "
-            'as in {"com.example.Order": {"id": "Long", "due": "Date"}}. A class without a named field needs only {}.'
-        )
+            for value, owner in list_objects(msgspec.json.decode(split(values)[name]), known, classes):
+                yield name, value, owner
+
+
+def _describe(fields_by_class: Mapping[str, set[str]]) -> str:
+    parts = []
+    for class_name, fields in sorted(fields_by_class.items()):
+        names = _join(sorted(fields), ", ") or "the properties"
+        parts.append(f"{names} of {class_name[:200]}")
+    return _join(parts, "; ")
 
 
 def _join(names: list[str], separator: str) -> str:

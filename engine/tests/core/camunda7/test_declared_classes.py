@@ -36,6 +36,18 @@ def declare(scenario, classes):
         ({ORDER: {"id": "Lung"}}, "the unknown type Lung"),
         ({ORDER: {"items": "List<Item>"}}, "the unknown type Item. Give a class of your own with its package"),
         ({ORDER: {"at": "java.sql.Timestamp"}}, "or write Object"),
+        ({ORDER: {"id": "long ="}}, "needs its initial value as JSON"),
+        ({ORDER: {"id": "long = 0L"}}, "needs its initial value as JSON"),
+        ({ORDER: {"id": "= 0"}}, "needs a type"),
+        ({ORDER: {"id": "long = null"}}, "has the initial value null, which does not fit the type long"),
+        ({ORDER: {"id": "int = 1.5"}}, "does not fit"),
+        ({ORDER: {"id": "String = 0"}}, "does not fit"),
+        ({ORDER: {"id": "boolean = []"}}, "does not fit"),
+        ({ORDER: {"id": 'Date = "soon"'}}, "does not fit"),
+        ({ORDER: {"ids": "List<Long> = {}"}}, "does not fit"),
+        ({ORDER: {"ids": "List<Long> = [7]"}}, "only an empty list or map"),
+        ({ORDER: {"next": f"{ORDER} = {{}}"}}, "does not fit"),
+        ({ORDER: {"note": f'String = "{"a" * 300}"'}}, "more than 300 characters"),
     ],
 )
 def test_a_wrong_declaration_is_refused(classes, message):
@@ -102,10 +114,27 @@ def test_a_field_whose_json_does_not_fit_its_type_gives_an_incident():
     assert "declares the field 'due' of com.shop.Order as a java.util.Date, but its JSON is none" in message
 
 
-@pytest.mark.parametrize("fields", [{}, {"retries": "int"}])
-def test_a_property_that_the_json_lacks_gives_an_incident_unless_it_can_be_null(fields):
+@pytest.mark.parametrize("fields", [{}, {"retries": "int"}, {"retries": "Integer"}])
+def test_a_property_that_the_json_lacks_gives_an_incident_without_an_initial_value(fields):
     assert "the JSON of com.shop.Order has no 'retries'" in evaluate("order.retries lt 3", fields, {})
-    assert evaluate("order.retries == null", {"retries": "Integer"}, {}) is True
+
+
+@pytest.mark.parametrize(
+    ("declaration", "expected"),
+    [
+        ("Integer = null", None),
+        ("long = 3", (3, "Long")),
+        ("boolean = false", False),
+        ('String = "a = b"', "a = b"),
+        ('com.shop.State = "NEW"', "NEW"),
+    ],
+)
+def test_a_field_that_the_json_lacks_has_its_initial_value(declaration, expected):
+    assert evaluate("order.it", {"it": declaration}, {}) == expected
+
+
+def test_null_in_the_json_replaces_the_initial_value():
+    assert evaluate("order.it == null", {"it": 'String = "EUR"'}, {"it": None}) is True
 
 
 def test_the_order_of_an_enum_gives_an_incident():
@@ -179,3 +208,14 @@ def test_an_import_needs_the_class_itself_because_its_json_may_lack_a_property()
 
     assert "may read the properties of com.shop.Order," in stage(following, ORDER, FIELDS).refusal
     assert stage(following, ORDER, FIELDS, {ORDER: {}}).refusal == ""
+
+
+def test_an_import_needs_the_initial_value_of_a_field_that_the_json_lacks_and_the_model_may_read():
+    following = reading("${order[0].currency}")
+    orders = f"java.util.ArrayList<{ORDER}>"
+    value = [{"currency": "USD"}, {}]
+
+    refusal = stage(following, orders, value, {ORDER: {"currency": "String", "unread": "int"}}).refusal
+
+    assert "may read currency of com.shop.Order, which its JSON leaves out" in refusal
+    assert stage(following, orders, value, {ORDER: {"currency": 'String = "EUR"', "unread": "int"}}).refusal == ""

@@ -4,7 +4,7 @@ import time
 from xml.sax.saxutils import escape
 
 import pytest
-from flowplane_engine.languages.bpmn.camunda7.script_needs import list_needs
+from flowplane_engine.languages.bpmn.camunda7.script_needs import list_changed, list_needs
 from tests.core.camunda7.build import Camunda7, line, node, tag
 
 STORE_DATE = "execution.setVariable(a, new Date("
@@ -77,3 +77,19 @@ def test_a_long_broken_script_is_read_quickly(part):
     list_needs(part * (30_000 if len(part) < 10 else 3000))
 
     assert time.process_time() - began < 2
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("lines.reverse(); tags.fill(0); order.close()", ["lines", "tags", "order"]),
+        ("lines.get(lines.size() - 1) . setCount (Math.abs(queue.pop()))", ["lines", "queue"]),
+        ("order.prop('paid', true)", ["order"]),
+        ("delete order.note; Object.assign(line, { count: 1 })", ["order", "line"]),
+        ("order.prop('lines').elements().get(0).prop('id').numberValue()", []),
+        ("Math.max(order.getLines().size(), JSON.parse(text.trim()).count); console.log(name.toUpperCase())", []),
+        ("var found = []; found.push(order.isPaid())", []),
+    ],
+)
+def test_a_call_may_change_its_object_unless_it_is_known_to_only_read(script, expected):
+    assert list_changed(script) == expected

@@ -58,8 +58,8 @@ CLASSES = {
     INVOICE_CLASS: {
         "id": "long",
         "count": "int",
-        "reference": "UUID",
-        "due": "java.util.Date",
+        "reference": "UUID = null",
+        "due": "java.util.Date = null",
         "price": "BigDecimal",
         "rate": "double",
         "state": f"{INVOICE_CLASS}$State",
@@ -68,6 +68,9 @@ CLASSES = {
         "reminders": "List<Date>",
         "names": "Map<Long, String>",
         "parts": f"List<? extends {INVOICE_CLASS}>",
+        "currency": 'String = "EUR"',
+        "attempts": "long=7",
+        "remarks": "List<String> = []",
     }
 }
 INVOICE = {

@@ -39,6 +39,10 @@ TEXTS = {
     "invoice.names[7]": "Ada",
     "invoice.names.containsKey('7')": "false",
     "invoice.tags.equals(invoice.names.values())": "false",
+    "invoice.currency": "EUR",
+    "longs.contains(invoice.parts[1].attempts)": "true",
+    "invoice.remarks.size()": "0",
+    "invoice.parts[1].due == null": "true",
     "execution.getVariableTyped('invoice').value.id.equals(7)": "true",
 }
 
@@ -126,6 +130,10 @@ def decide(api, name, decision):
         "invoice.parts[1].count = 3",
         "invoice.parts[2].due = null",
         "invoice.parts.reference = [null, null]",
+        'invoice.currency = "EUR"',
+        "sum(invoice.parts.attempts) = 14",
+        "count(invoices[attempts = 7]) = 1",
+        "invoice.remarks = []",
     ],
 )
 def test_feel_sees_a_field_in_its_class(api, name, condition):
@@ -145,6 +153,7 @@ def test_a_cell_compares_a_date_field(api, name, source_type):
     [
         "invoice.partCount = 2",
         "invoice.parts[2].count = 0",
+        "invoice.parts[2].state = null",
         "sum(invoices.partCount) = 2",
         "count(invoices[partCount = 2]) = 1",
         'get value(invoice, "partCount") = 2',

@@ -9,6 +9,7 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.io.ObjectInputStream;
 import java.math.BigDecimal;
+import java.util.ArrayList;
 import java.util.Date;
 import java.util.List;
 import java.util.Map;
@@ -102,6 +103,9 @@ public class Server {
     private List<Date> reminders;
     private Map<Long, String> names;
     private List<Invoice> parts;
+    private String currency = "EUR";
+    private long attempts = 7;
+    private List<String> remarks = new ArrayList<>();
 
     public enum State { OPEN, PAID }
 
@@ -117,6 +121,9 @@ public class Server {
     public List<Date> getReminders() { return reminders; }
     public Map<Long, String> getNames() { return names; }
     public List<Invoice> getParts() { return parts; }
+    public String getCurrency() { return currency; }
+    public long getAttempts() { return attempts; }
+    public List<String> getRemarks() { return remarks; }
     @JsonIgnore
     public int getPartCount() { return parts == null ? 0 : parts.size(); }
     public void setId(long id) { this.id = id; }

@@ -342,9 +342,10 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "with the properties of its JSON. Any other gives an incident, or null until you declare the class. "
+        "with the properties of its JSON. Any other gives an incident, unless you have declared its initial value, and "
+        "null until you declare the class. "
         "Its text is that of a map, it equals a map with the same entries, and an enum in it is the text of its name, "
-        "also for a worker. A declared field that the JSON lacks is null, whatever its initial value is.",
+        "also for a worker.",
         reason=_DEPENDS_ON_VALUES,
     )
     UNDECLARED_FIELD = Warned(

@@ -79,24 +79,45 @@ _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
 _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
 _ACCESSOR: Final = re.compile(r"(?:get|is|set)([A-Z])(\w*)\(\)")
+# The arguments of a call, which may have calls with calls inside.
+_ARGUMENTS: Final = re.compile(r"\((?:[^()]|\((?:[^()]|\([^()]*+\))*+\))*+\)")
 # A name with the properties, calls and indexes behind it, and the sign of an assignment to those.
 _PATH: Final = re.compile(
-    rf"(?<!\.)({_NAME})((?: ?\. ?[\w$]++|\([^()]*+\)|\[[^\[\]]*+\])++)( ?(?:[-+*/]?=(?!=)|\+\+|--))?"
+    rf"(?<!\.)({_NAME})(?=((?:\.[\w$]++|{_ARGUMENTS.pattern}|\[[^\[\]]*+\])++\(?)( ?(?:[-+*/]?=(?!=)|\+\+|--))?)"
 )
-_CHANGING_METHOD: Final = re.compile(
-    r"\. ?(?:set\w*|put\w*|add|addAll|remove\w*|retainAll|clear|sort|push|pop|shift|unshift|splice)\b"
-)
+_METHOD_CALL: Final = re.compile(r"\.([\w$]++)\(")
+_SPACE_IN_PATH: Final = re.compile(r" (?=[.(])|(?<=\.) ")
+# The methods that are known to leave their object as it is. Any other may change it.
+_READING_METHODS: Final = _split("""
+    get size contains containsAll containsKey containsValue indexOf lastIndexOf iterator next forEach subList
+    entrySet keySet entries keys values has equals equalsIgnoreCase after before compareTo valueOf
+    elements value stringValue numberValue boolValue
+    at concat every filter find findIndex flat flatMap includes join map reduce reduceRight slice some exec test
+    charAt charCodeAt codePointAt endsWith localeCompare match matchAll normalize padEnd padStart repeat replace
+    replaceAll search split startsWith substr substring trim trimEnd trimStart
+""")
+_READING_PREFIX: Final = re.compile(r"(?:get|is|has|to)[A-Z]")
+# With a second argument, this method of Spin sets the property.
+_READ_OF_SPIN: Final = re.compile(r"\.prop\([^,()]*+\)")
+_BUILT_IN: Final = JAVASCRIPT_FUNCTIONS | _KEYWORDS | _split("JSON Java Math console java")
+_ASSIGNED_OBJECT: Final = re.compile(rf"(?:\bdelete |\bObject\.(?:assign|defineProperty)\( ?)({_NAME})")
 _NEW_OBJECT: Final = re.compile(rf"({_NAME}) ?= ?(?:new\b|[\[{{])")
 
 
 def list_changed(script: str) -> list[str]:
     """Return the names whose objects it may change in place, unless it has made those itself."""
-    code = " ".join(_NO_CODE.sub(_keep_code, script).split())
     # The methods of `execution` itself change no object, but one that it returns may be changed.
-    code = _EXECUTION_MEMBER.sub("execution", code)
+    code = _EXECUTION_MEMBER.sub("execution", _blank_literals(script))
+    code = _SPACE_IN_PATH.sub("", code)
     own = set(_NEW_OBJECT.findall(code))
-    changed = (name for name, path, sign in _PATH.findall(code) if sign or _CHANGING_METHOD.search(path))
-    return [name for name in dict.fromkeys(changed) if name not in own and name not in _KEYWORDS]
+    changed = [name for name, path, sign in _PATH.findall(code) if sign or _may_change(path)]
+    changed += _ASSIGNED_OBJECT.findall(code)
+    return [name for name in dict.fromkeys(changed) if name not in own and name not in _BUILT_IN]
+
+
+def _may_change(path: str) -> bool:
+    methods = _METHOD_CALL.findall(_ARGUMENTS.sub("()", _READ_OF_SPIN.sub("", path)))
+    return any(name not in _READING_METHODS and not _READING_PREFIX.match(name) for name in methods)
 
 
 def name_property(need: str) -> str:
@@ -107,12 +128,12 @@ def name_property(need: str) -> str:
 
 def removes_variable(script: str) -> bool:
     """Return whether it uses `execution.removeVariable`, which the worker has only for a variable that is missing."""
-    return "removeVariable" in _EXECUTION_MEMBER.findall(_NO_CODE.sub(_keep_code, script))
+    return "removeVariable" in _EXECUTION_MEMBER.findall(_blank_literals(script))
 
 
 def list_needs(script: str) -> list[str]:
     """Return the members of `execution`, the Java classes, and the methods and functions that the worker lacks."""
-    code = " ".join(_NO_CODE.sub(_keep_code, script).split())
+    code = _blank_literals(script)
     defined = _list_defined(code)
     needs = [name for name in _JAVA_TYPE.findall(code) if name not in CLASSES]
     code = _TEXT.sub("0", _JAVA_TYPE.sub("0", code))
@@ -129,6 +150,10 @@ def list_needs(script: str) -> list[str]:
         if name not in (known_methods if dot else known_functions):
             needs.append(f"{name}()")
     return list(dict.fromkeys(needs))
+
+
+def _blank_literals(script: str) -> str:
+    return " ".join(_NO_CODE.sub(_keep_code, script).split())
 
 
 def _keep_code(found: re.Match[str]) -> str:

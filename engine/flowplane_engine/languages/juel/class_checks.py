@@ -1,0 +1,70 @@
+"""Checks the declarations of an application's classes before a cluster stores them."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+import msgspec
+
+from flowplane_engine.languages.juel.fields import load_field
+from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectType
+from flowplane_engine.languages.juel.own_classes import OwnClasses, split_declaration
+from flowplane_engine.languages.juel.source_types import NEEDS_TYPE, check_inner_classes, check_type, is_primitive
+
+_CLASS_NAME: Final = re.compile(r"[\w$]+(\.[\w$]+)*")
+_MAX_DECLARATION_LENGTH: Final = 300
+_EXAMPLE: Final = '{"com.example.Order": {"id": "Long", "items": "List<com.example.Item>"}}'
+
+
+def check_classes(classes: Any) -> None:
+    """Raise `ValueError` unless a value declares classes."""
+    if type(classes) is not dict or not all(type(fields) is dict for fields in classes.values()):
+        raise ValueError(f"it does not give each class its fields, as in {_EXAMPLE}")
+    for name, fields in classes.items():
+        if not _CLASS_NAME.fullmatch(name) or not ObjectType(name).is_own_class:
+            raise ValueError(f"{name[:100]!r} is not the full name of one of your classes, such as com.example.Order")
+        try:
+            check_inner_classes(name)
+        except ValueError as error:
+            raise ValueError(f"{name[:100]} {error}") from None
+        for field, text in fields.items():
+            try:
+                _check_field(text, classes)
+            except ValueError as error:
+                raise ValueError(f"the field {field[:100]!r} of {name[:100]} {error}") from None
+
+
+def _check_field(text: Any, classes: OwnClasses) -> None:
+    if type(text) is not str:
+        raise ValueError(NEEDS_TYPE)
+    if len(text) > _MAX_DECLARATION_LENGTH:
+        raise ValueError(f"has a declaration of more than {_MAX_DECLARATION_LENGTH} characters")
+    type_text, initial = split_declaration(text)
+    field = check_type(type_text, classes)
+    if initial is None:
+        return
+    try:
+        value = msgspec.json.decode(initial)
+    except msgspec.DecodeError:
+        raise ValueError('needs its initial value as JSON, such as null, 0, true, "EUR" or []') from None
+    if type(value) in (list, dict) and value:
+        raise ValueError("can have only an empty list or map as its initial value")
+    is_possible = not is_primitive(type_text) if value is None else _fits(value, field)
+    if not is_possible:
+        raise ValueError(f"has the initial value {initial.decode()}, which does not fit the type {type_text}")
+
+
+def _fits(value: Any, field: ObjectType) -> bool:
+    if field.name == ANY.name:
+        return True
+    if field.is_own_class:
+        # This allows an enum. An object would get initial values in turn, which need not end.
+        return type(value) not in (list, dict)
+    if field.name not in CLASSES.values():
+        return type(value) is (dict if field.name.endswith("Map") else list)
+    try:
+        load_field(value, field)
+    except ValueError:
+        return False
+    return True
