@@ -45,15 +45,26 @@ function convert(part, type, isInScriptValue) {
     const items = part.map((item, index) => convert(item, type.findItem(index), isOfScript));
     return isOfScript ? Object.setPrototypeOf(items, realm.globals.Array.prototype) : restoreList(type, items);
   }
-  for (const [name, { initial }] of type.fields) {
-    if (initial && !Object.hasOwn(part, `_${name}`)) part[`_${name}`] = parse(initial);
-  }
+  addInitialValues(part, type);
   const pairs = Object.entries(part).map(([key, item]) => [key.slice(1), convertEntry(item, type, key.slice(1), isOfScript)]);
   if (isOfScript) return Object.setPrototypeOf(Object.fromEntries(pairs), realm.globals.Object.prototype);
   const { keyName } = type;
   return restoreMap(type, pairs.map(([key, item]) => (
     keyName === STRING ? makeEntry(key, item) : makeEntry(makeNumber(Number(key), keyName), item, key)
   )));
+}
+
+function addInitialValues(part, type) {
+  for (const [name, { initial }] of type.fields) {
+    if (Object.hasOwn(part, `_${name}`)) continue;
+    if (!initial) {
+      throw new Unsupported(
+        `The JSON of ${type.name} lacks the field ${name}. Camunda 7 gives such a field its initial value. `
+        + 'Declare that value in the cluster variable JAVA_CLASSES, as in "Date = null" or "int = 0".',
+      );
+    }
+    part[`_${name}`] = parse(initial);
+  }
 }
 
 // A script that does not read a field must not fail for its size.

@@ -207,36 +207,28 @@ export class ApplicationObject extends JavaObject {
     return value;
   }
 
-  #refuseAbsent(name) {
-    throw new Unsupported(
-      `The JSON of ${this.type.name} has no ${name}. Use the name that it has. If the application leaves the field out, `
-      + 'declare it in the cluster variable JAVA_CLASSES with its initial value, as in "Date = null" or "int = 0".',
-    );
-  }
-
   read(name) {
     const field = this.table.find(name);
     if (field) return this.#readField(field);
     const found = this.#findAccessor(name) ?? super.read(name);
-    return found === undefined && this.type.isDeclared ? this.#refuseAbsent(name) : found;
+    if (found === undefined && this.type.isDeclared) {
+      throw new Unsupported(`The JSON of ${this.type.name} has no ${name}. ${ApplicationObject.advice}`);
+    }
+    return found;
   }
 
   #findAccessor(name) {
     const [, verb, property] = /^(get|is|set)([A-Z].*)/.exec(name) ?? [];
-    if (!verb) return undefined;
-    const keys = [...this.table.listInAnyOrder().map(({ key }) => key), ...this.type.fields.keys()];
-    const key = keys.find((it) => it.toLowerCase() === property.toLowerCase());
-    if (key === undefined) return undefined;
-    if (verb === "set") return (value) => this.write(key, toJava(value)) ?? null;
-    const field = this.table.find(key) ?? this.#refuseAbsent(key);
-    if (!this.type.findField(key) && !isEvidentField(field.value)) {
+    const field = verb && this.table.listInAnyOrder().find(({ key }) => key.toLowerCase() === property.toLowerCase());
+    if (!field) return undefined;
+    if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
+    if (!this.type.findField(field.key) && !isEvidentField(field.value)) {
       throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
     }
     return () => this.#readField(field);
   }
 
   write(name, value) {
-    if (!this.table.find(name) && this.type.findField(name)) this.table.add(makeEntry(name, null));
     const field = this.table.find(name) ?? this.refuse(`add the property ${name} to`);
     const className = this.type.findField(name)?.name;
     const isNumber = typeof toPlain(value) === "number" && NUMBER_CLASSES.includes(className);

@@ -339,7 +339,7 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
 
 @pytest.mark.parametrize("due", [own_classes.DUE_MS, "01.02.2030", "2030-01-01 10:00:00"])
 def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
-    others = {"due": due, "serial": 2**53 + 1, "parts": [{"id": 2**53 + 1}]}
+    others = {"due": due, "serial": 2**53 + 1, "parts": [{"id": 2**53 + 1, "due": None, "parts": None}]}
     given = {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7} | others)}
     fields = {"id": "long", "due": "Date", "parts": f"List<{own_classes.INVOICE_CLASS}>"}
 
@@ -355,8 +355,6 @@ def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
     [
         ("invoice.partCount", "has no partCount"),
         ("invoice.getPartCount()", "member getPartCount"),
-        ("invoice.parts[1].getCount()", "has no count"),
-        ("invoice.parts[1].state", "with its initial value"),
     ],
 )
 def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_incident(api, script, message):
@@ -364,6 +362,13 @@ def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_inciden
         outcome, _ = run(api, script, own_classes.WITH_INVOICE)
 
     assert message in outcome
+
+
+def test_a_script_gets_an_incident_for_an_object_that_lacks_a_field_without_an_initial_value(api):
+    with own_classes.declaring(api):
+        outcome, _ = run(api, "'price' in invoice", {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7})})
+
+    assert "lacks the field price" in outcome
 
 
 def test_a_script_that_only_reads_an_initial_value_changes_no_variable(api):

@@ -14,7 +14,7 @@ from flowplane_engine.core.imports.documents import CannotMove
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.juel.object_types import read_object_type
 from flowplane_engine.languages.juel.own_classes import (
-    AS_IN_INITIAL,
+    ADD_INITIAL,
     VARIABLE_NAME,
     OwnClasses,
     find_field,
@@ -51,7 +51,7 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
             if not is_evident(item) and not find_field(owner, name, classes) and may_read(name):
                 undeclared[owner.name].add(name[:100])
         for name, initial in list_absent(value, owner, classes).items():
-            if not initial and may_read(name):
+            if not initial and may_read(variable):
                 absent[owner.name].add(name[:100])
     if undeclared:
         raise CannotMove(
@@ -60,10 +60,7 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
             'as in {"com.example.Order": {"id": "Long", "due": "Date"}}. A class without a named field needs only {}.'
         )
     if absent:
-        raise CannotMove(
-            f"Its model may read {_describe(absent)}, which its JSON leaves out. Camunda 7 gives such a field its "
-            f"initial value. Declare that value in the cluster variable {VARIABLE_NAME}, {AS_IN_INITIAL}."
-        )
+        raise CannotMove(f"The JSON of its variables lacks {_describe(absent)}. {ADD_INITIAL}.")
 
 
 def _list_objects(variables: bytes, classes: OwnClasses) -> Iterator[tuple[str, dict[str, Any], ObjectType]]:

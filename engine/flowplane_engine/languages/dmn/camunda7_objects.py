@@ -11,7 +11,7 @@ from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.feel.temporal import TimeDuration
 from flowplane_engine.languages.juel.java_times import JavaTime, write_time
 from flowplane_engine.languages.juel.object_types import ANY, VALUE_CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field, list_absent
+from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field
 from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import Float
 
@@ -44,10 +44,9 @@ def _convert(value: Any, known: ObjectType, classes: OwnClasses, has_opaque: boo
     if type(value) is list and names_items:
         return [_convert(item, known.find_item(position), classes, has_opaque) for position, item in enumerate(value)]
     if type(value) is dict and names_items:
-        initial = {key: decode_json(json) for key, json in list_absent(value, known, classes).items() if json}
         return {
             key: _convert(item, find_field(known, key, classes) or ANY, classes, has_opaque)
-            for key, item in (value | initial).items()
+            for key, item in value.items()
         }
     return value
 

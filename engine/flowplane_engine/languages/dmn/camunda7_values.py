@@ -19,6 +19,7 @@ from flowplane_engine.languages.feel import (
 )
 from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.juel import Stored
+from flowplane_engine.languages.juel.initial_values import add_initial_values
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectType, read_object_type
 from flowplane_engine.languages.juel.own_classes import (
@@ -79,8 +80,9 @@ def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool
 
 def _apply_type(value: Any, stored_type: str, zone: str, context: Context, has_opaque: bool) -> Any:
     classes = find_classes(context.platform)
-    value = read_objects(value, stored_type, classes, has_opaque=has_opaque)
     known = _DATE if stored_type == "Date" else read_object_type(stored_type)
+    add_initial_values(value, known, context, decode_json)
+    value = read_objects(value, stored_type, classes, has_opaque=has_opaque)
     if known is _DATE or _DATE.name in stored_type or (classes and known.has_own_class):
         return _find_dates(value, known, zone, context)
     return value

@@ -14,6 +14,7 @@ from flowplane_engine.languages.juel.source_types import NEEDS_TYPE, check_inner
 
 _CLASS_NAME: Final = re.compile(r"[\w$]+(\.[\w$]+)*")
 _MAX_DECLARATION_LENGTH: Final = 300
+_CHANGE_VARIABLES: Final = "Add the field to the variables that lack it, or do not declare it"
 _EXAMPLE: Final = '{"com.example.Order": {"id": "Long", "items": "List<com.example.Item>"}}'
 
 
@@ -49,7 +50,12 @@ def _check_field(text: Any, classes: OwnClasses) -> None:
     except msgspec.DecodeError:
         raise ValueError('needs its initial value as JSON, such as null, 0, true, "EUR" or []') from None
     if type(value) in (list, dict) and value:
-        raise ValueError("can have only an empty list or map as its initial value")
+        raise ValueError(f"can have only an empty list or map as its initial value. {_CHANGE_VARIABLES}")
+    if field.is_own_class and type(value) is dict:
+        # An object would get initial values in turn, which need not end.
+        raise ValueError(f"cannot have an object as its initial value. {_CHANGE_VARIABLES}")
+    if field.name == CLASSES["BigDecimal"] and type(value) is float and repr(value).encode() != initial:
+        raise ValueError(f'needs its initial value in quotes, or it loses digits: "{initial.decode()}"')
     is_possible = not is_primitive(type_text) if value is None else _fits(value, field)
     if not is_possible:
         raise ValueError(f"has the initial value {initial.decode()}, which does not fit the type {type_text}")
@@ -59,8 +65,8 @@ def _fits(value: Any, field: ObjectType) -> bool:
     if field.name == ANY.name:
         return True
     if field.is_own_class:
-        # This allows an enum. An object would get initial values in turn, which need not end.
-        return type(value) not in (list, dict)
+        # It may be an enum.
+        return type(value) is not list
     if field.name not in CLASSES.values():
         return type(value) is (dict if field.name.endswith("Map") else list)
     try:

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
 from flowplane_engine.languages.juel.coercion import spend_on_texts
 from flowplane_engine.languages.juel.object_types import CLASSES
 from flowplane_engine.languages.juel.own_classes import (
-    OwnClasses,
     check_absent,
     find_classes,
     find_field,
-    find_initial,
     is_evident,
     is_exact,
     is_quoted_number,
@@ -32,7 +28,9 @@ if TYPE_CHECKING:
 def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) -> Any:
     """Return a field, and tell the context whether its classes are guessed. Raises `EvaluationError`."""
     classes = find_classes(context.platform)
-    value = owner[name] if name in owner else _read_absent(known, name, classes)
+    if name not in owner:
+        check_absent(known, name, classes)
+    value = owner.get(name)
     field = find_field(known, name, classes)
     context.guesses_classes = not is_evident(value) if field is None else not is_exact(field)
     if field is None or value is None or name in known.members:
@@ -43,20 +41,16 @@ def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) 
         raise refuse_field(known, name, field) from None
 
 
-def _read_absent(known: ObjectType, name: str, classes: OwnClasses) -> Any:
-    if initial := find_initial(known, name, classes):
-        return msgspec.json.decode(initial)
-    check_absent(known, name, classes)
-    return None
-
-
 def load_field(value: Any, field: ObjectType, context: Context | None = None) -> Any:
     """Return decoded JSON in the class of its field. Raises `ValueError` if it does not fit."""
     # Like Spin, this reads a fraction as a Double first. So the BigDecimal 100.10 has one place.
     json = value.encode() if is_quoted_number(value, field) else join(value)
     if context is not None:
         spend_on_texts(context, json)
-    found = load(type_item(json, field))
+    try:
+        found = load(type_item(json, field))
+    except OverflowError:
+        raise ValueError(f"the value is beyond the range of a {field.name}") from None
     if field.name in CLASSES.values() and CLASSES.get(name_type(found)) != field.name:
         raise ValueError(f"the value is no {field.name}")
     return found

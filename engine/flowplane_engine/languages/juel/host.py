@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 
 from flowplane_engine.languages.feel import Context, EvaluationError, encode_json
 from flowplane_engine.languages.juel.coercion import spend_on_texts
+from flowplane_engine.languages.juel.initial_values import complete
 from flowplane_engine.languages.juel.object_types import has_guesses
 from flowplane_engine.languages.juel.stored import Stored, load
 
@@ -76,7 +77,7 @@ class Run:
     def load(self, stored: Stored) -> Any:
         """Return a stored value, and tell the context whether its classes are guessed."""
         self.context.guesses_classes = has_guesses(stored.type)
-        return load(stored)
+        return load(complete(stored, self.context))
 
     def forget(self, name: str) -> None:
         """Drop the decoded value of a variable that has changed."""

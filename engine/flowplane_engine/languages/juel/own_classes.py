@@ -23,7 +23,10 @@ VARIABLE_NAME: Final = "JAVA_CLASSES"
 # The declarations of each class's fields, as a team has written them. An earlier release may have stored any value.
 type OwnClasses = Mapping[str, Any]
 NO_CLASSES: Final[OwnClasses] = {}
-AS_IN_INITIAL: Final = 'as in "Date = null" or "int = 0"'
+ADD_INITIAL: Final = (
+    "Camunda 7 gives such a field its initial value. "
+    f'Declare that value in the cluster variable {VARIABLE_NAME}, as in "Date = null" or "int = 0"'
+)
 
 _NUMBER_CLASSES: Final = frozenset(
     CLASSES[name] for name in ("Short", "Integer", "Long", "Float", "Double", "BigInteger", "BigDecimal")
@@ -79,11 +82,11 @@ def list_absent(value: Mapping[str, Any], owner: ObjectType, classes: OwnClasses
 
 
 def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
-    """Raise `EvaluationError` for a property without JSON or an initial value, unless its class is not declared."""
+    """Raise `EvaluationError` for a property that an object lacks, unless its class is not declared."""
     if type(classes.get(owner.name)) is dict:
         raise EvaluationError(
             f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has. If the application "
-            f"leaves the field out, declare it in {VARIABLE_NAME} with its initial value, {AS_IN_INITIAL}"
+            f'leaves the field out, declare it in {VARIABLE_NAME} with its initial value, as in "Date = null"'
         )
 
 
@@ -128,7 +131,7 @@ def list_objects(value: Any, known: ObjectType, classes: OwnClasses) -> Iterator
         if known.is_own_class:
             yield value, known
         for name, item in value.items():
-            if field := find_field(known, name, classes):
+            if type(item) in (list, dict) and (field := find_field(known, name, classes)):
                 yield from list_objects(item, field, classes)
 
 

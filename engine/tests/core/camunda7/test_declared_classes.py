@@ -46,7 +46,9 @@ def declare(scenario, classes):
         ({ORDER: {"id": 'Date = "soon"'}}, "does not fit"),
         ({ORDER: {"ids": "List<Long> = {}"}}, "does not fit"),
         ({ORDER: {"ids": "List<Long> = [7]"}}, "only an empty list or map"),
-        ({ORDER: {"next": f"{ORDER} = {{}}"}}, "does not fit"),
+        ({ORDER: {"next": f"{ORDER} = {{}}"}}, "cannot have an object as its initial value"),
+        ({ORDER: {"due": f"Date = {2**63 - 1}"}}, "does not fit"),
+        ({ORDER: {"fee": "BigDecimal = 10.00"}}, 'in quotes, or it loses digits: "10.00"'),
         ({ORDER: {"note": f'String = "{"a" * 300}"'}}, "more than 300 characters"),
     ],
 )
@@ -103,7 +105,7 @@ def test_the_items_of_an_own_class_that_is_a_list_are_guessed(value, item):
 
 
 def test_an_inner_object_keeps_its_json():
-    order = {"part": {"due": 1_893_484_800_000}}
+    order = {"part": {"due": 1_893_484_800_000, "part": None}, "due": None}
 
     assert evaluate("order.part", {"part": ORDER, "due": "Date"}, order) == (order["part"], f"Object:{ORDER}")
 
@@ -114,9 +116,26 @@ def test_a_field_whose_json_does_not_fit_its_type_gives_an_incident():
     assert "declares the field 'due' of com.shop.Order as a java.util.Date, but its JSON is none" in message
 
 
-@pytest.mark.parametrize("fields", [{}, {"retries": "int"}, {"retries": "Integer"}])
-def test_a_property_that_the_json_lacks_gives_an_incident_without_an_initial_value(fields):
-    assert "the JSON of com.shop.Order has no 'retries'" in evaluate("order.retries lt 3", fields, {})
+def test_an_undeclared_property_that_the_json_lacks_gives_an_incident():
+    assert "the JSON of com.shop.Order has no 'retries'" in evaluate("order.retries lt 3", {}, {})
+
+
+@pytest.mark.parametrize("expression", ["order.part.retries", "order.retries", "JSON(order)"])
+@pytest.mark.parametrize("field_type", ["int", "Integer"])
+def test_an_object_that_lacks_a_field_without_an_initial_value_gives_an_incident(expression, field_type):
+    message = evaluate(expression, {"retries": field_type, "part": f"{ORDER} = null"}, {"retries": 1, "part": {}})
+
+    assert "the JSON of com.shop.Order lacks the field 'retries'" in message
+
+
+def test_a_big_decimal_in_quotes_keeps_the_scale_of_its_initial_value():
+    assert evaluate("(order.fee / 3).toString()", {"fee": 'BigDecimal = "10.00"'}, {}) == "3.33"
+
+
+def test_adding_initial_values_counts_towards_the_limits_of_an_expression():
+    fields = {f"field{number}": "int = 0" for number in range(1000)}
+
+    assert "too many steps" in evaluate("order.size()", fields, [{}] * 2000, f"java.util.List<{ORDER}>")
 
 
 @pytest.mark.parametrize(
@@ -210,12 +229,13 @@ def test_an_import_needs_the_class_itself_because_its_json_may_lack_a_property()
     assert stage(following, ORDER, FIELDS, {ORDER: {}}).refusal == ""
 
 
-def test_an_import_needs_the_initial_value_of_a_field_that_the_json_lacks_and_the_model_may_read():
+def test_an_import_needs_the_initial_value_of_a_field_that_the_json_of_a_used_variable_lacks():
     following = reading("${order[0].currency}")
     orders = f"java.util.ArrayList<{ORDER}>"
     value = [{"currency": "USD"}, {}]
 
-    refusal = stage(following, orders, value, {ORDER: {"currency": "String", "unread": "int"}}).refusal
+    refusal = stage(following, orders, value, {ORDER: {"currency": "String"}}).refusal
 
-    assert "may read currency of com.shop.Order, which its JSON leaves out" in refusal
-    assert stage(following, orders, value, {ORDER: {"currency": 'String = "EUR"', "unread": "int"}}).refusal == ""
+    assert "lacks currency of com.shop.Order. Camunda 7 gives such a field its initial value" in refusal
+    assert stage(following, orders, value, {ORDER: {"currency": 'String = "EUR"'}}).refusal == ""
+    assert stage(reading("${other}"), orders, value, {ORDER: {"currency": "String"}}).refusal == ""

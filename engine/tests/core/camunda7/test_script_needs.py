@@ -88,6 +88,8 @@ def test_a_long_broken_script_is_read_quickly(part):
         ("delete order.note; Object.assign(line, { count: 1 })", ["order", "line"]),
         ("order.prop('lines').elements().get(0).prop('id').numberValue()", []),
         ("Math.max(order.getLines().size(), JSON.parse(text.trim()).count); console.log(name.toUpperCase())", []),
+        ("a?.lines.add?.(1); ++b.count; c.count ??= 2; d.lines[at[0]].count = 1; e['setX'](1)", list("acdeb")),
+        ("throw new org.camunda.bpm.engine.delegate.BpmnError(order.count <= 1 ? 'few' : 'many')", []),
         ("var found = []; found.push(order.isPaid())", []),
     ],
 )

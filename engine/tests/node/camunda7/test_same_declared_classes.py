@@ -42,6 +42,7 @@ TEXTS = {
     "invoice.currency": "EUR",
     "longs.contains(invoice.parts[1].attempts)": "true",
     "invoice.remarks.size()": "0",
+    "JSON(invoice.parts[1]).prop('currency').stringValue()": "EUR",
     "invoice.parts[1].due == null": "true",
     "execution.getVariableTyped('invoice').value.id.equals(7)": "true",
 }
@@ -134,6 +135,8 @@ def decide(api, name, decision):
         "sum(invoice.parts.attempts) = 14",
         "count(invoices[attempts = 7]) = 1",
         "invoice.remarks = []",
+        "invoice.parts[2].count = 0",
+        "invoice.parts[2].state = null",
     ],
 )
 def test_feel_sees_a_field_in_its_class(api, name, condition):
@@ -152,8 +155,6 @@ def test_a_cell_compares_a_date_field(api, name, source_type):
     "condition",
     [
         "invoice.partCount = 2",
-        "invoice.parts[2].count = 0",
-        "invoice.parts[2].state = null",
         "sum(invoices.partCount) = 2",
         "count(invoices[partCount = 2]) = 1",
         'get value(invoice, "partCount") = 2',
@@ -167,6 +168,16 @@ def test_feel_gives_an_incident_for_a_property_that_only_the_class_has(api, ours
         assert f"the JSON of {INVOICE_CLASS} has no" in incident["incidentMessage"]
     else:
         assert names == ["is true"]
+
+
+def test_a_decision_gives_an_incident_for_an_object_that_lacks_a_field_without_an_initial_value(ours, name):
+    ours.deploy(decisions(literal(name, "result", "invoices[1]")), "rules.dmn")
+    deploy(ours, name, node("businessRuleTask", "decide", c_decisionRef=name, c_resultVariable="result"))
+
+    instance = ours.start(name, variables={"invoices": list_of(INVOICE_CLASS, {"id": 7})})
+
+    (incident,) = ours.get("incident", processInstanceId=instance)
+    assert f"the JSON of {INVOICE_CLASS} lacks the field 'price'" in incident["incidentMessage"]
 
 
 def test_a_client_evaluates_a_decision_with_a_declared_field(ours, name):

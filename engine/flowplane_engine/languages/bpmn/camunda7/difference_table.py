@@ -207,7 +207,7 @@ class Scripts(Difference):
         "item, an input parameter or a called process's variable. It also computes a getter such as `getLineCount()` "
         "anew. Change the original variable, and set what a getter derives.",
         place="a JavaScript task that may change a variable in place",
-        warning="has a script that changes {name} in place. Here that reaches neither an object that it was copied "
+        warning="has a script that may change {name} in place. Here that reaches neither an object that it was copied "
         "from, nor a property that a getter computes",
     )
 
@@ -342,10 +342,10 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
-        "with the properties of its JSON. Any other gives an incident, unless you have declared its initial value, and "
-        "null until you declare the class. "
-        "Its text is that of a map, it equals a map with the same entries, and an enum in it is the text of its name, "
-        "also for a worker.",
+        "with the properties of its JSON and its declared initial values. Any other property gives an incident. It "
+        "gives null if you have not declared the class, or if the object is a decision's result. "
+        "The object's text is that of a map, it equals a map with the same entries, and an enum in it is the text of "
+        "its name, also for a worker.",
         reason=_DEPENDS_ON_VALUES,
     )
     UNDECLARED_FIELD = Warned(

@@ -81,17 +81,21 @@ _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)"
 _ACCESSOR: Final = re.compile(r"(?:get|is|set)([A-Z])(\w*)\(\)")
 # The arguments of a call, which may have calls with calls inside.
 _ARGUMENTS: Final = re.compile(r"\((?:[^()]|\((?:[^()]|\([^()]*+\))*+\))*+\)")
+_INDEX: Final = r"\[(?:[^\[\]]|\[[^\[\]]*+\])*+\]"
+_ASSIGNMENT: Final = r"(?:[-+*/%&|^]|\*\*|&&|\|\||\?\?|<<|>>>?)?=(?![=>])|\+\+|--"
 # A name with the properties, calls and indexes behind it, and the sign of an assignment to those.
 _PATH: Final = re.compile(
-    rf"(?<!\.)({_NAME})(?=((?:\.[\w$]++|{_ARGUMENTS.pattern}|\[[^\[\]]*+\])++\(?)( ?(?:[-+*/]?=(?!=)|\+\+|--))?)"
+    rf"(?<!\.)({_NAME})(?=((?:\.[\w$]++|{_ARGUMENTS.pattern}|{_INDEX})++\(?)( ?(?:{_ASSIGNMENT}))?)"
 )
-_METHOD_CALL: Final = re.compile(r"\.([\w$]++)\(")
-_SPACE_IN_PATH: Final = re.compile(r" (?=[.(])|(?<=\.) ")
+# A method whose name is computed has none here.
+_METHOD_CALL: Final = re.compile(r"(?:\.([\w$]++)|\])\(")
+# What does not change the meaning of a path: spaces, and the signs of optional chaining.
+_PADDING: Final = re.compile(r" (?=\??\.|\()|(?<=\.) |\?\.(?=[(\[])|\?(?=\.\D)")
 # The methods that are known to leave their object as it is. Any other may change it.
 _READING_METHODS: Final = _split("""
     get size contains containsAll containsKey containsValue indexOf lastIndexOf iterator next forEach subList
     entrySet keySet entries keys values has equals equalsIgnoreCase after before compareTo valueOf
-    elements value stringValue numberValue boolValue
+    elements value stringValue numberValue boolValue intValue longValue doubleValue hashCode from of
     at concat every filter find findIndex flat flatMap includes join map reduce reduceRight slice some exec test
     charAt charCodeAt codePointAt endsWith localeCompare match matchAll normalize padEnd padStart repeat replace
     replaceAll search split startsWith substr substring trim trimEnd trimStart
@@ -99,8 +103,11 @@ _READING_METHODS: Final = _split("""
 _READING_PREFIX: Final = re.compile(r"(?:get|is|has|to)[A-Z]")
 # With a second argument, this method of Spin sets the property.
 _READ_OF_SPIN: Final = re.compile(r"\.prop\([^,()]*+\)")
-_BUILT_IN: Final = JAVASCRIPT_FUNCTIONS | _KEYWORDS | _split("JSON Java Math console java")
-_ASSIGNED_OBJECT: Final = re.compile(rf"(?:\bdelete |\bObject\.(?:assign|defineProperty)\( ?)({_NAME})")
+# `Array` is missing because of calls such as `Array.prototype.push.call(list, item)`.
+_BUILT_IN: Final = _KEYWORDS | _split("Date JSON Java Math Number Object Packages S String com console java org")
+_CHANGED_BY_PREFIX: Final = re.compile(
+    rf"(?:\bdelete |\+\+|--)({_NAME})[.\[]|\bObject\.(?:assign|defineProperty)\( ?({_NAME})"
+)
 _NEW_OBJECT: Final = re.compile(rf"({_NAME}) ?= ?(?:new\b|[\[{{])")
 
 
@@ -108,10 +115,10 @@ def list_changed(script: str) -> list[str]:
     """Return the names whose objects it may change in place, unless it has made those itself."""
     # The methods of `execution` itself change no object, but one that it returns may be changed.
     code = _EXECUTION_MEMBER.sub("execution", _blank_literals(script))
-    code = _SPACE_IN_PATH.sub("", code)
+    code = _PADDING.sub("", code)
     own = set(_NEW_OBJECT.findall(code))
     changed = [name for name, path, sign in _PATH.findall(code) if sign or _may_change(path)]
-    changed += _ASSIGNED_OBJECT.findall(code)
+    changed += map("".join, _CHANGED_BY_PREFIX.findall(code))
     return [name for name in dict.fromkeys(changed) if name not in own and name not in _BUILT_IN]
 
 
