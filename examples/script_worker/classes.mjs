@@ -17,10 +17,16 @@ export function declareClasses(classes = {}) {
   }
 }
 
+export function hasDeclarations() {
+  return Object.keys(declared.classes).length > 0;
+}
+
 // The JSON of an initial value may follow the type, as in `int = 0`.
 function readDeclaration(text) {
   const [, type, initial] = /^(.*?)(?: = (.*))?$/s.exec(text);
-  return { type: BOXES.has(type) ? `java.lang.${BOXES.get(type)}` : type, initial };
+  if (!BOXES.has(type)) return { type, initial };
+  // Jackson reads null as this, because a primitive field cannot hold it.
+  return { type: `java.lang.${BOXES.get(type)}`, initial, zero: type === "boolean" ? "false" : "0" };
 }
 
 export class JavaClass {

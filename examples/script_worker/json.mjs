@@ -55,7 +55,8 @@ function convert(part, type, isInScriptValue) {
 }
 
 function addInitialValues(part, type) {
-  for (const [name, { initial }] of type.fields) {
+  for (const [name, { initial, zero }] of type.fields) {
+    if (zero && part[`_${name}`] === null) part[`_${name}`] = parse(zero);
     if (Object.hasOwn(part, `_${name}`)) continue;
     if (!initial) {
       throw new Unsupported(

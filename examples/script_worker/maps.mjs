@@ -1,5 +1,5 @@
 // Java's maps, and the objects of an application's own classes, as Camunda 7 gives them to a script.
-import { ANY, DATE, JavaClass, STRING } from "./classes.mjs";
+import { ANY, DATE, hasDeclarations, JavaClass, STRING } from "./classes.mjs";
 import { KeySet, Sequence, TableView, writeItem } from "./collections.mjs";
 import { DECLARE, guesses, isEvidentField } from "./guesses.mjs";
 import { DOUBLE, FLOAT, INTEGER, LONG, makeNumber, NUMBER_CLASSES, toJava, toPlain } from "./numbers.mjs";
@@ -211,7 +211,7 @@ export class ApplicationObject extends JavaObject {
     const field = this.table.find(name);
     if (field) return this.#readField(field);
     const found = this.#findAccessor(name) ?? super.read(name);
-    if (found === undefined && this.type.isDeclared) {
+    if (found === undefined && hasDeclarations()) {
       throw new Unsupported(`The JSON of ${this.type.name} has no ${name}. ${ApplicationObject.advice}`);
     }
     return found;

@@ -320,6 +320,7 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
             invoice.getDue().before(later), invoice.getNames().get(seven), invoice.getTags().contains("a"),
             invoice.getParts().get(0).getDue().getTime(), uuids.contains(invoice.getReference()),
             invoice.getParts().get(1).getDue() === null, invoice.getCurrency(), longs.contains(invoice.getAttempts()),
+            invoice.getAddress().getCountry(), invoice.getParts().get(1).getCount(),
         ].join());
         execution.setVariable("id", invoice.getId());
         execution.setVariable("part", invoice.getParts().get(0));
@@ -328,7 +329,7 @@ def test_the_getters_of_a_declared_class_have_the_same_results_as_in_camunda_7(a
     """
     expressions = ["found", "id", "longs.contains(part.id)", "longs.indexOf(invoice.id)", "invoice.due == day"]
     expressions.append("invoice.remarks[0]")
-    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true,true,EUR,true"
+    found = f"true,false,true,true,Ada,true,{own_classes.DUE_MS},true,true,EUR,true,DE,0"
     expected = [("String", found), ("Long", 7), ("Boolean", True), ("Integer", 1), ("Boolean", True)]
     expected.append(("String", "late"))
 

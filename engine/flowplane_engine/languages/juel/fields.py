@@ -16,7 +16,7 @@ from flowplane_engine.languages.juel.own_classes import (
     refuse_field,
 )
 from flowplane_engine.languages.juel.stored import load, type_item
-from flowplane_engine.languages.juel.values import name_type
+from flowplane_engine.languages.juel.values import Long, Short, fits, name_type
 from flowplane_engine.languages.variable_json import join
 
 if TYPE_CHECKING:
@@ -53,4 +53,6 @@ def load_field(value: Any, field: ObjectType, context: Context | None = None) ->
         raise ValueError(f"the value is beyond the range of a {field.name}") from None
     if field.name in CLASSES.values() and CLASSES.get(name_type(found)) != field.name:
         raise ValueError(f"the value is no {field.name}")
+    if isinstance(found, Long | Short) and not fits(found, 64 if isinstance(found, Long) else 16):
+        raise ValueError(f"the value is beyond the range of a {field.name}")
     return found

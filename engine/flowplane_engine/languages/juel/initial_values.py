@@ -8,7 +8,7 @@ import msgspec
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.object_types import OBJECT, read_object_type
-from flowplane_engine.languages.juel.own_classes import ADD_INITIAL, find_classes, list_absent, list_objects
+from flowplane_engine.languages.juel.own_classes import ADD_INITIAL, find_classes, find_zero, list_absent, list_objects
 from flowplane_engine.languages.juel.stored import Stored
 
 if TYPE_CHECKING:
@@ -23,12 +23,17 @@ _STEPS_PER_FIELD: Final = 10
 
 
 def add_initial_values(value: Any, known: ObjectType, context: Context, decode: Callable[[bytes], Any]) -> bool:
-    """Complete decoded JSON in place, and return whether it lacked a field. Raises `EvaluationError`."""
+    """Complete decoded JSON in place, and return whether it has changed. Raises `EvaluationError`."""
     classes = find_classes(context.platform)
     if not classes:
         return False
     has_changed = False
-    for fields, owner in list(list_objects(value, known, classes)):
+    # The search also enters the values that are added here.
+    for fields, owner in list_objects(value, known, classes):
+        for name, item in fields.items():
+            if item is None and (zero := find_zero(owner, name, classes)):
+                fields[name] = decode(zero)
+                has_changed = True
         for name, initial in list_absent(fields, owner, classes).items():
             if initial is None:
                 raise EvaluationError(f"the JSON of {owner.name[:100]} lacks the field {name[:100]!r}. {ADD_INITIAL}")
@@ -46,6 +51,6 @@ def complete(stored: Stored, context: Context) -> Stored:
     if not known.has_own_class:
         return stored
     value = _decode_with_digits(stored.json)
-    if add_initial_values(value, known, context, msgspec.Raw):
+    if add_initial_values(value, known, context, _decode_with_digits):
         return Stored(msgspec.json.encode(value), stored.type)
     return stored

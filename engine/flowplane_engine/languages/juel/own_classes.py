@@ -67,6 +67,14 @@ def find_initial(owner: ObjectType, name: str, classes: OwnClasses) -> bytes | N
     return initial if initial and _is_json(initial) else None
 
 
+def find_zero(owner: ObjectType, name: str, classes: OwnClasses) -> bytes | None:
+    """Return the JSON that Jackson gives a primitive field for null, or None for any other field."""
+    type_text = split_declaration(str(_find_fields(owner, classes).get(name)))[0]
+    if not is_primitive(type_text):
+        return None
+    return b"false" if type_text == "boolean" else b"0"
+
+
 @lru_cache(maxsize=4000)
 def _is_json(text: bytes) -> bool:
     try:
@@ -82,8 +90,8 @@ def list_absent(value: Mapping[str, Any], owner: ObjectType, classes: OwnClasses
 
 
 def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
-    """Raise `EvaluationError` for a property that an object lacks, unless its class is not declared."""
-    if type(classes.get(owner.name)) is dict:
+    """Raise `EvaluationError` for a property that an object lacks, unless the cluster declares no class."""
+    if classes:
         raise EvaluationError(
             f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has. If the application "
             f'leaves the field out, declare it in {VARIABLE_NAME} with its initial value, as in "Date = null"'

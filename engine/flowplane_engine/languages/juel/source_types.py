@@ -27,7 +27,7 @@ _NAME_WITH_BRACKETS: Final = re.compile(r"([\w.$]+)((?:\s*\[\s*\])*)")
 _WILDCARD: Final = re.compile(r"\?(\s*extends\b)?")
 _RAW_COLLECTION: Final = re.compile(rf"(?:^|[<,\s]|java\.util\.)(?:{'|'.join(_COLLECTIONS)})\b(?!\s*<)")
 _INNER_CLASS: Final = re.compile(r"\b[A-Z][\w$]*\.[A-Z]")
-NEEDS_TYPE: Final = "needs a type as Java writes it, such as long, Date or List<com.example.Item>"
+NEEDS_TYPE: Final = "needs a type without a name or modifiers, such as long, Date or List<com.example.Item>"
 
 
 @lru_cache(maxsize=4000)

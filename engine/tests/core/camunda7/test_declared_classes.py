@@ -45,8 +45,11 @@ def declare(scenario, classes):
         ({ORDER: {"id": "boolean = []"}}, "does not fit"),
         ({ORDER: {"id": 'Date = "soon"'}}, "does not fit"),
         ({ORDER: {"ids": "List<Long> = {}"}}, "does not fit"),
-        ({ORDER: {"ids": "List<Long> = [7]"}}, "only an empty list or map"),
-        ({ORDER: {"next": f"{ORDER} = {{}}"}}, "cannot have an object as its initial value"),
+        ({ORDER: {"id": "short = 70000"}}, "does not fit"),
+        ({ORDER: {"id": f"long = {2**63}"}}, "does not fit"),
+        ({ORDER: {"next": f'{ORDER} = "none"'}}, "does not fit"),
+        ({ORDER: {"next": f"{ORDER} = {{}}"}}, "has an initial value that contains itself"),
+        ({ORDER: {"part": "com.shop.Part = {}"}, "com.shop.Part": {"id": "long"}}, "Part lacks the field 'id'"),
         ({ORDER: {"due": f"Date = {2**63 - 1}"}}, "does not fit"),
         ({ORDER: {"fee": "BigDecimal = 10.00"}}, 'in quotes, or it loses digits: "10.00"'),
         ({ORDER: {"note": f'String = "{"a" * 300}"'}}, "more than 300 characters"),
@@ -126,6 +129,12 @@ def test_an_object_that_lacks_a_field_without_an_initial_value_gives_an_incident
     message = evaluate(expression, {"retries": field_type, "part": f"{ORDER} = null"}, {"retries": 1, "part": {}})
 
     assert "the JSON of com.shop.Order lacks the field 'retries'" in message
+
+
+def test_an_object_of_an_undeclared_class_gives_no_null_beside_a_declared_one():
+    message = evaluate("order.address.floor lt 3", {"address": "com.shop.Address"}, {"address": {}})
+
+    assert "the JSON of com.shop.Address has no 'floor'" in message
 
 
 def test_a_big_decimal_in_quotes_keeps_the_scale_of_its_initial_value():

@@ -71,7 +71,9 @@ CLASSES = {
         "currency": 'String = "EUR"',
         "attempts": "long=7",
         "remarks": "List<String> = []",
-    }
+        "address": f"{INVOICE_CLASS}$Address = {{}}",
+    },
+    f"{INVOICE_CLASS}$Address": {"country": 'String = "DE"'},
 }
 INVOICE = {
     "id": 7,
@@ -85,7 +87,10 @@ INVOICE = {
     "tags": ["a"],
     "reminders": [DUE_MS],
     "names": {"7": "Ada"},
-    "parts": [{"id": 8, "due": "2030-01-01T09:00:00.000+0100", "price": 100, "count": "3"}, {"price": 100.10}],
+    "parts": [
+        {"id": 8, "due": "2030-01-01T09:00:00.000+0100", "price": 100, "count": "3"},
+        {"price": 100.10, "count": None},
+    ],
 }
 WITH_INVOICE = GIVEN | {"invoice": java(INVOICE_CLASS, INVOICE), "invoices": list_of(INVOICE_CLASS, INVOICE)}
 

@@ -105,9 +105,16 @@ public class Server {
     private List<Invoice> parts;
     private String currency = "EUR";
     private long attempts = 7;
+    private Address address = new Address();
     private List<String> remarks = new ArrayList<>();
 
     public enum State { OPEN, PAID }
+
+    public static class Address {
+      private String country = "DE";
+
+      public String getCountry() { return country; }
+    }
 
     public long getId() { return id; }
     public int getCount() { return count; }
@@ -122,6 +129,7 @@ public class Server {
     public Map<Long, String> getNames() { return names; }
     public List<Invoice> getParts() { return parts; }
     public String getCurrency() { return currency; }
+    public Address getAddress() { return address; }
     public long getAttempts() { return attempts; }
     public List<String> getRemarks() { return remarks; }
     @JsonIgnore

@@ -343,7 +343,7 @@ class Expressions(Difference):
     OWN_CLASSES = Unwarned(
         "An Object of your own class is a map,",
         "with the properties of its JSON and its declared initial values. Any other property gives an incident. It "
-        "gives null if you have not declared the class, or if the object is a decision's result. "
+        "gives null if you have declared no class at all, or if the object is a decision's result. "
         "The object's text is that of a map, it equals a map with the same entries, and an enum in it is the text of "
         "its name, also for a worker.",
         reason=_DEPENDS_ON_VALUES,
