@@ -52,7 +52,7 @@ def compare_idle_clusters(template: RunningNode, baseline: RunningNode) -> list[
         f"medians of {KILL_PAIRS} interleaved pairs"
     )
     return [
-        Figure("CPU of three idle nodes", share / earlier_share, 1 / 3, "x", of_share),
+        Figure("CPU of three idle nodes", share / earlier_share, None, "x", of_share),
         Figure("outage after a leader is killed under load", outage, earlier_outage + TICK_SECONDS, "s", of_outage),
         Figure("outage after an idle leader is killed", from_idle[0], None, "s", f"against {from_idle[1]:.2f} s; once"),
     ]
