@@ -23,6 +23,17 @@ def test_a_certificate_is_valid_with_any_key_identifier_of_its_authority(tmp_pat
     openssl("verify -CAfile ca.pem engine.pem")
 
 
+def test_a_certificate_passes_the_strict_checks_of_a_client_in_python(tmp_path):
+    make_authority(tmp_path)
+    authority = load_authority(tmp_path / "ca.pem", tmp_path / "ca.key")
+    (tmp_path / "engine.pem").write_bytes(ensure_key_pair(KeyPair(b"", b""), authority, ["engine.example"]).chain)
+
+    command = "openssl verify -x509_strict -CAfile ca.pem engine.pem"
+    verified = subprocess.run(command.split(), cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    assert verified.stdout == "engine.pem: OK\n", verified.stderr
+
+
 def test_a_key_that_does_not_match_the_first_certificate_is_refused(tmp_path):
     make_authority(tmp_path)
     other_key = (tmp_path / "ca.key").rename(tmp_path / "other.key")
