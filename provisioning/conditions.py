@@ -137,7 +137,7 @@ def derive_nodes(
     missing = health.down_nodes if is_changing else health.missing_nodes
     if missing:
         cause = observed.last_exit if health.list_nodes(NodeState.FAULTY) else ""
-        advice = RESIZE_WITHOUT_NODE if health.is_short else ""
+        advice = RESIZE_WITHOUT_NODE if health.is_short or health.list_nodes(NodeState.SHORT) else ""
         sentences = (describe_missing(missing), _SERVES_WITHOUT, observed.waits_for or cause, advice)
         entries[ConditionType.NODES_HEALTHY] = "NodeMissing", " ".join(filter(None, sentences))
     elif health.list_nodes(NodeState.SHORT) and not health.is_short and not is_changing:

@@ -79,6 +79,17 @@ def test_the_status_leads_out_of_a_shortage_while_a_node_is_down(world):
     assert world.shown.is_available
 
 
+def test_the_advice_works_if_a_node_is_missing_and_only_one_other_is_short_of_memory(world):
+    judge = start_with_fault(world, "memory")
+    judge.send("resize")
+    world.run(1)
+    faults.cause(world, NodeFault.UNSCHEDULED, 1)
+    judge.come_to_rest()
+    assert [world.engine.status_of(node) for node in (0, 2)] == ["memory_low", "serving"]
+
+    assert judge.follow_advice(world.shown.nodes_warning)
+
+
 def test_a_preview_names_the_missing_node(world):
     start_with_fault(world, NodeFault.CANNOT_START)
 
