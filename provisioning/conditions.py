@@ -317,6 +317,9 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
         if observed.is_held_by_monitors(desired):
             return ConditionStatus.TRUE, _CELLS_UNUSED, HELD_BY_MONITORS
         return ConditionStatus.TRUE, "DigestMatches", ""
+    if observed.has_outdated_settings:
+        # A change can stand still for long, and an operator must see meanwhile that the earlier settings are in use.
+        return ConditionStatus.FALSE, SETTINGS_CHANGED, f"{_ONCE_TESTED} apply from the next restart."
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 
 

@@ -62,6 +62,12 @@ def test_a_single_nodes_shortage_names_a_failing_archive() -> None:
     assert available.message == "The disk is nearly full. The log is not being archived. The store is down."
 
 
+def test_a_pending_change_does_not_hide_the_regions_earlier_settings() -> None:
+    conditions = conditions_by_type(desired(audience="a/2"), replace(HEALTHY, has_outdated_settings=True))
+    assert conditions[ConditionType.APPLIED].status is ConditionStatus.FALSE
+    assert conditions[ConditionType.APPLIED].reason == "RegionSettingsChanged"
+
+
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     conditions = conditions_by_type(desired(audience="a/2"), HEALTHY)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE
