@@ -44,7 +44,7 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
     undeclared: defaultdict[str, set[str]] = defaultdict(set)
     absent: defaultdict[str, set[str]] = defaultdict(set)
     for variable, value, owner in _list_objects(variables, classes):
-        # Only a declared class refuses a property that its JSON lacks, so each in use needs a declaration.
+        # Without declarations, a property that the JSON lacks would be null, so each class in use needs one.
         if owner.name not in classes and may_read(variable):
             undeclared.setdefault(owner.name, set())
         for name, item in value.items():
