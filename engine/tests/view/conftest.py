@@ -1,4 +1,7 @@
+import math
+
 import pytest
+from flowplane_engine.view.stalls import finder
 from tests.node.process import NodeProcess
 from tests.servers.kafka import running_kafka
 from tests.servers.token_endpoint import TokenEndpoint
@@ -8,6 +11,12 @@ from tests.view.client import ViewClient
 def pytest_itemcollected(item):
     if "kafka" in item.fixturenames:
         item.add_marker("servers")
+
+
+@pytest.fixture(autouse=True)
+def _never_rest(monkeypatch):
+    """A search for stalls that a garbage collection has slowed would be kept until the simulated clock moves."""
+    monkeypatch.setattr(finder, "_COSTLY_MS", math.inf)
 
 
 @pytest.fixture

@@ -20,7 +20,6 @@ from flowplane_engine.view.history.retention import delete_instances
 from flowplane_engine.view.history.tables.database import clear_tables
 from flowplane_engine.view.monitors import cell_readers, comparison_routes
 from flowplane_engine.view.monitors.changed_instances import ROWS_AT_ONCE
-from flowplane_engine.view.stalls import finder
 from tests.languages.bpmn.build import call, end, process, service_task, start
 from tests.view.cells.scenario import CellScenario, apply_erasures
 from tests.view.events.sending import deliver, event
@@ -127,9 +126,7 @@ class Shop(CellScenario):
 
 
 @pytest.fixture
-def shop(tmp_path, monkeypatch):
-    # A search for stalls that a busy machine has slowed would be kept until the simulated clock moves.
-    monkeypatch.setattr(finder, "_COSTLY_MS", math.inf)
+def shop(tmp_path):
     return Shop(tmp_path)
 
 

@@ -1,7 +1,5 @@
 """What the engine knows about a case's end comes before any guess."""
 
-import math
-
 import pytest
 from flowplane_engine.view.monitors.comparison.model import read_model
 from flowplane_engine.view.monitors.comparison.report import compare
@@ -117,7 +115,6 @@ def count_instructions(scenario):
 
 
 def test_the_graph_does_not_read_each_running_case(tmp_path, monkeypatch):
-    monkeypatch.setattr(finder, "_COSTLY_MS", math.inf)
     monkeypatch.setattr(finder.StallFinder, "find", lambda *_: [])
     scenario = monitor(tmp_path, ORDER)
     play_orders(scenario)

@@ -1,7 +1,6 @@
 """What holds a called instance shows on every instance above it."""
 
 import json
-import math
 from contextlib import nullcontext
 
 import pytest
@@ -20,9 +19,8 @@ LABELLING = process(start(), service_task("print"), end(), process_id="labelling
 
 
 @pytest.fixture
-def shop(tmp_path, monkeypatch):
+def shop(tmp_path):
     """An order whose incident is two calls down, and an order without one."""
-    monkeypatch.setattr(finder, "_COSTLY_MS", math.inf)
     shop = ViewScenario(LABELLING, SHIPPING, ORDER, settings=ViewSettings(str(tmp_path)))
     shop.start({"number": "B-17"})
     shop.order, shop.shipping, shop.labelling = shop.chain = sorted(shop.keys())
