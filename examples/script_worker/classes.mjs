@@ -7,18 +7,19 @@ const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
 const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedHashMap))$/;
 
 // The fields of the application's classes, as the running task has them from the cluster variable JAVA_CLASSES.
-const declared = { classes: Object.create(null) };
+const declared = { classes: Object.create(null), isSet: false };
 const NO_FIELDS = new Map();
 
-export function declareClasses(classes = {}) {
+export function declareClasses(classes) {
+  declared.isSet = classes !== undefined;
   declared.classes = Object.create(null);
-  for (const [className, fields] of Object.entries(classes)) {
+  for (const [className, fields] of Object.entries(classes ?? {})) {
     declared.classes[className] = new Map(Object.entries(fields).map(([name, text]) => [name, readDeclaration(text)]));
   }
 }
 
 export function hasDeclarations() {
-  return Object.keys(declared.classes).length > 0;
+  return declared.isSet;
 }
 
 // The JSON of an initial value may follow the type, as in `int = 0`.

@@ -38,6 +38,7 @@ _WARNINGS = {
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.NO_TIME_ZONE: "a Camunda 7 timer or task date that depends on a time zone, until one is chosen",
+    WarningCode.UNDECLARED_CLASSES: "a Camunda 7 model that reads a property, until `JAVA_CLASSES` is set",
     WarningCode.UNDECLARED_FIELD: "a property whose Java class matters, until it is declared",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
     WarningCode.RUNS_DIFFERENTLY: "an element that [may run differently](camunda7-differences.md) than in Camunda 7",

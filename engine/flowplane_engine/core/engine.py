@@ -95,9 +95,9 @@ from flowplane_engine.core.waits.timers import find_waiting_timer
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.generated_forms import type_submission
 from flowplane_engine.languages.bpmn.graph import Process
-from flowplane_engine.languages.dmn.camunda7_values import read_dates, select_typed
+from flowplane_engine.languages.dmn.camunda7_values import read_variables, select_typed
 from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
-from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
+from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 from flowplane_engine.languages.variable_types import detach_types
 
@@ -636,11 +636,12 @@ class Engine:
         zone = select_zone(decision, self.state.controls.time_zone)
         context = Context({}, self.state.now, self.state.cluster_variables.platform, zone)
         has_opaque = decision.file.is_camunda7
+        typed = select_typed(variables, types or {})
         try:
-            context.variables = read_dates(decode_json(variables), types or {}, zone, context, has_opaque=has_opaque)
+            context.variables = read_variables(variables, typed, zone, context, has_opaque=has_opaque)
         except EvaluationError as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The variables are invalid: {error}.") from None
-        evaluation = evaluate(decision, context, select_typed(variables, types or {}))
+        evaluation = evaluate(decision, context, typed)
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------

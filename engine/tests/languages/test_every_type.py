@@ -78,7 +78,12 @@ def test_cells(text):
 
 @pytest.mark.parametrize("type_ref", ["string", "boolean", "integer", "long", "double", "date"])
 def test_typed_columns(type_ref):
-    assert list_surprises(lambda it: encode_json(convert(it["a"], type_ref, "Europe/Berlin")), FEEL_VALUES, 1) == []
+    def convert_in_berlin(variables):
+        context = Context(variables, NOW_MS)
+        context.clock_zone = "Europe/Berlin"
+        return encode_json(convert(variables["a"], type_ref, context))
+
+    assert list_surprises(convert_in_berlin, FEEL_VALUES, 1) == []
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.tasks.user_tasks import decode_headers, prepare_headers
 from flowplane_engine.core.variables.juel_host import encode_stored
 from flowplane_engine.languages.bpmn.graph import EventType
-from flowplane_engine.languages.dmn.camunda7_values import read_stored
+from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import JuelExpression, Stored, list_items

@@ -92,10 +92,12 @@ def drop_provided(
 
 def _is_declared(warning: ModelWarning, classes: Any) -> bool:
     """An empty declaration says that the application has no classes of its own."""
+    if warning.code is WarningCode.UNDECLARED_CLASSES:
+        return type(classes) is dict
     found = _USED_PROPERTY.search(warning.message)
     if warning.code is not WarningCode.UNDECLARED_FIELD or found is None or type(classes) is not dict:
         return False
-    return not classes or any(type(fields) is dict and found[1] in fields for fields in classes.values())
+    return not classes or any(type(fields) is dict and fields.get(found[1]) for fields in classes.values())
 
 
 def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Iterator[str]:

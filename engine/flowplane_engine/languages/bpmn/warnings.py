@@ -32,6 +32,7 @@ class WarningCode(StrEnum):
     POSSIBLE_BEAN = "POSSIBLE_BEAN"
     RUNS_DIFFERENTLY = "RUNS_DIFFERENTLY"
     NO_TIME_ZONE = "NO_TIME_ZONE"
+    UNDECLARED_CLASSES = "UNDECLARED_CLASSES"
     UNDECLARED_FIELD = "UNDECLARED_FIELD"
     NOT_EXECUTABLE = "NOT_EXECUTABLE"
     INVALID_FORM = "INVALID_FORM"
@@ -76,6 +77,9 @@ class Warnings:
 
     def add_message(self, element_id: str, code: WarningCode, message: str) -> None:
         """Record a warning that is a whole sentence."""
+        # One change to the cluster ends this warning at each element, so the first is enough.
+        if code is WarningCode.UNDECLARED_CLASSES and any(it.code is code for it in self._found):
+            return
         warning = ModelWarning(shorten(element_id, _MAX_LENGTH), code, shorten(message, _MAX_LENGTH))
         is_decisive = code in _DECISIVE
         if warning not in self._found and self._counts[is_decisive] <= MAX_WARNINGS:

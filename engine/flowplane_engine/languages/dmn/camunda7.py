@@ -8,12 +8,15 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from flowplane_engine.languages.dmn.camunda7_dates import read_date, write_date
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
-from flowplane_engine.languages.dmn.camunda7_values import read_date, read_stored, write_date
+from flowplane_engine.languages.dmn.camunda7_objects import read_stored
+from flowplane_engine.languages.dmn.camunda7_values import to_java
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
 from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map, type_of
-from flowplane_engine.languages.juel.coercion import write_double
+from flowplane_engine.languages.juel.coercion import to_text
+from flowplane_engine.languages.juel.stored import mark_as_guessed, store
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import fits_type
@@ -30,32 +33,24 @@ _MAP: Final = "Object:java.util.HashMap"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
 
 
-def convert(value: Any, type_ref: str, zone: str) -> Any:
+def convert(value: Any, type_ref: str, context: Context) -> Any:
     """Return a value in the type of its column. Raises `EvaluationError`."""
     if value is None or type_ref not in _TYPES:
         return value
     text = as_text(value)
     if type_ref == "string":
-        return _write_as_java(value) if type(value) in (list, dict) else text
+        # Camunda 7 turns a result of FEEL into a List or a Map, before it writes that as a text.
+        return to_text(to_java(value, "", context), context) if type(value) in (list, dict) else text
     if type_ref == "boolean" and text.lower() in ("true", "false"):
         return text.lower() == "true"
     if type_ref == "date" and "T" in text:
         with suppress(ValueError):
-            return read_date(text, zone)
+            return read_date(text, context.clock_zone)
     if type_ref == "double" and (type_name(value) == "number" or _NUMBER.fullmatch(text)):
         return Decimal(text)
     if type_ref in ("integer", "long") and _NUMBER.fullmatch(text) and fits_type(text.encode(), type_ref.title()):
         return int(text)
     raise EvaluationError(f"{text[:100]!r} is no value of the type {type_ref}")
-
-
-def _write_as_java(value: Any) -> str:
-    """Camunda 7 turns a result of FEEL into a List or a Map, before it writes that as a text."""
-    if type(value) is list:
-        return f"[{', '.join(map(_write_as_java, value))}]"
-    if type(value) is dict:
-        return f"{{{', '.join(f'{key}={_write_as_java(item)}' for key, item in value.items())}}}"
-    return write_double(float(value)) if type_name(value) == "number" and value != int(value) else as_text(value)
 
 
 class _Cell(NamedTuple):
@@ -99,8 +94,27 @@ def keep_java_values(found: EvaluatedDecision, context: Context) -> None:
     found.java_values = {formula: formula.evaluate_stored(context) for formula in formulas}
 
 
+def keep_collections(found: EvaluatedDecision, context: Context) -> None:
+    """Add the lists and contexts of FEEL to the `java_values` of the decision that was asked for."""
+    for row in _list_cells(found):
+        for cell in row.values():
+            if cell.formula and cell.formula not in found.java_values and type(cell.value) in (list, dict):
+                found.java_values[cell.formula] = _store_collection(cell.value, context)
+
+
+def _store_collection(value: list[Any] | dict[str, Any], context: Context) -> Stored:
+    context.guesses_classes = False
+    try:
+        return store(to_java(value, "", context), context)
+    except EvaluationError:
+        if context.objects is not None:
+            raise
+    # No type can name each Long in it. They are all that its JSON does not tell, so a comparison may guess them.
+    return mark_as_guessed(Stored(encode_json(value)))
+
+
 def _find_java_value(found: EvaluatedDecision, cell: _Cell) -> Stored | None:
-    return found.java_values.get(cell.formula) if found.java_values and cell.formula else None
+    return found.java_values.get(cell.formula) if cell.formula else None
 
 
 def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, Any], dict[str, Supplier]]:

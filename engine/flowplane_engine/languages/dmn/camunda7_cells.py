@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from flowplane_engine.languages.dmn.camunda7_values import read_stored
+from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.feel import Context, UnaryTests
 from flowplane_engine.languages.feel.context import Scope
 from flowplane_engine.languages.feel.lazy_variables import add_variables

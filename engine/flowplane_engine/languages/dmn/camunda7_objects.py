@@ -1,54 +1,162 @@
-"""What FEEL in a Camunda 7 decision sees of Java's own classes, such as a LocalDate or a set."""
+"""What FEEL in a Camunda 7 decision sees of Java's classes, such as a Date, a set or an application's own class."""
 
 from __future__ import annotations
 
 import re
 from contextlib import suppress
-from typing import Any, Final
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.feel import decode_json, parse_temporal
+import msgspec
+
+from flowplane_engine.languages.dmn.camunda7_dates import read_date
+from flowplane_engine.languages.feel import Context, EvaluationError, decode_json, parse_temporal
 from flowplane_engine.languages.feel.opaque import OPAQUE
 from flowplane_engine.languages.feel.temporal import TimeDuration
+from flowplane_engine.languages.juel import Stored
+from flowplane_engine.languages.juel.fields import read_field
+from flowplane_engine.languages.juel.initial_values import complete, decode_losslessly
 from flowplane_engine.languages.juel.java_times import JavaTime, write_time
-from flowplane_engine.languages.juel.object_types import ANY, VALUE_CLASSES, ObjectType, read_object_type
-from flowplane_engine.languages.juel.own_classes import OwnClasses, find_field
+from flowplane_engine.languages.juel.moments import from_millis, write_iso
+from flowplane_engine.languages.juel.object_types import (
+    ANY,
+    CLASSES,
+    OBJECT,
+    VALUE_CLASSES,
+    ObjectType,
+    has_guesses,
+    read_object_type,
+)
+from flowplane_engine.languages.juel.own_classes import (
+    VARIABLE_NAME,
+    are_declared,
+    check_absent,
+    check_method,
+    find_classes,
+    find_field,
+    is_evident,
+    is_no_property,
+    is_quoted_number,
+    refuse_field,
+)
+from flowplane_engine.languages.juel.stored import load
 from flowplane_engine.languages.juel.value_classes import KINDS, read_value
 from flowplane_engine.languages.juel.values import Float
 
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_DATE: Final = ObjectType(CLASSES["Date"])
 # Camunda 7's FEEL has no type for these, nor for an array or any other collection that is no List.
 _OPAQUE_VALUES: Final = tuple(VALUE_CLASSES[it] for it in ("UUID", "Instant", "ZoneOffset", "ZoneRegion"))
 # Java's JSON readers make a LinkedList for the interfaces Queue and Deque.
 _NO_LIST: Final = re.compile(r"\[|\w(?:Queue|Deque)\b|Set\b")
-_NEEDS_CONVERSION: Final = re.compile("|".join([_NO_LIST.pattern, *map(re.escape, VALUE_CLASSES.values())]))
+_NEEDS_CONVERSION: Final = re.compile(
+    "|".join([_NO_LIST.pattern, *map(re.escape, (_DATE.name, *VALUE_CLASSES.values()))])
+)
+# The keys and positions that lead from a variable to one of its parts.
+type _Path = tuple[str | int, ...]
 
 
-def read_objects(value: Any, stored_type: str, classes: OwnClasses, *, has_opaque: bool) -> Any:
-    """Return a variable's JSON with those values of FEEL that its type names.
+class OwnObject:
+    """A `JavaObject` of an application's own class. `read_json` returns the JSON from which FEEL has its context."""
+
+    def __init__(self, read_json: Callable[[], bytes], known: ObjectType, context: Context) -> None:
+        self._read_json = read_json
+        self._known = known
+        self._context = context
+        self._classes = find_classes(context.platform)
+
+    def check_absent(self, name: str) -> None:
+        """See `JavaObject`."""
+        if not is_no_property(self._known, name, self._classes):
+            check_absent(self._known, name, self._classes)
+
+    def check_not_hidden(self, name: str) -> None:
+        """See `JavaObject`."""
+        if are_declared(self._classes) and not is_no_property(self._known, name, self._classes):
+            raise EvaluationError(
+                f"in a filter, a getter of {self._known.name[:100]} would hide the variable {name[:100]!r}, and its "
+                f'JSON does not show every getter. If the class has no such getter, add "{name[:100]}": null to its '
+                f"fields in the cluster variable {VARIABLE_NAME}"
+            )
+
+    def check_search(self) -> None:
+        """See `JavaObject`."""
+        check_method(self._known, "equals", self._classes)
+
+    def read_field(self, name: str) -> Any:
+        """See `JavaObject`. The context notes a guess, unless the field has a type of its own that tells it."""
+        was_guessed = self._context.guesses_classes
+        field = read_field(self._for_juel, self._known, name, self._context)
+        needs_mark = not is_evident(field) and not has_guesses(getattr(field, "stored_type", ""))
+        self._context.guesses_classes = was_guessed or (self._context.guesses_classes and needs_mark)
+        return field
+
+    @cached_property
+    def _for_juel(self) -> Any:
+        return load(Stored(self._read_json(), OBJECT + self._known.write()))
+
+
+def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool) -> Any:
+    """Return a variable as FEEL in a decision sees it. Raises `EvaluationError`.
 
     With `has_opaque`, an object for which Camunda 7's FEEL has no type is `OPAQUE`.
     """
-    known = read_object_type(stored_type)
-    if _NEEDS_CONVERSION.search(stored_type) or (classes and known.has_own_class):
-        return _convert(value, known, classes, has_opaque)
-    return value
+    known = _DATE if stored.type == "Date" else read_object_type(stored.type)
+    if known is _DATE or known.has_own_class or _NEEDS_CONVERSION.search(stored.type):
+        json = complete(stored, context).json
+        return _Reader(json, zone, context, has_opaque).convert(decode_json(json), known, ())
+    return decode_json(stored.json)
 
 
-def _convert(value: Any, known: ObjectType, classes: OwnClasses, has_opaque: bool) -> Any:
-    if value is not None and known.name in _OPAQUE_VALUES:
-        return OPAQUE if has_opaque else value
-    if known.stored_type in KINDS:
-        return _convert_single(value, KINDS[known.stored_type])
-    if has_opaque and type(value) is list and _NO_LIST.search(known.name):
-        return OPAQUE
-    names_items = known.arguments or known.members or known.is_array or known.is_own_class
-    if type(value) is list and names_items:
-        return [_convert(item, known.find_item(position), classes, has_opaque) for position, item in enumerate(value)]
-    if type(value) is dict and names_items:
-        return {
-            key: _convert(item, find_field(known, key, classes) or ANY, classes, has_opaque)
-            for key, item in value.items()
-        }
-    return value
+class _Reader:
+    def __init__(self, json: bytes, zone: str, context: Context, has_opaque: bool) -> None:
+        self._json = json
+        self._zone = zone
+        self._context = context
+        self._has_opaque = has_opaque
+        self._classes = find_classes(context.platform)
+
+    def convert(self, value: Any, known: ObjectType, path: _Path) -> Any:
+        if value is not None and known.name in _OPAQUE_VALUES:
+            return OPAQUE if self._has_opaque else value
+        if known.stored_type in KINDS:
+            return _convert_single(value, KINDS[known.stored_type])
+        if type(value) in (str, int) and known.name == _DATE.name:
+            with suppress(ValueError, OverflowError):
+                return read_date(write_iso(from_millis(value)) if type(value) is int else value, self._zone)
+        if self._has_opaque and type(value) is list and _NO_LIST.search(known.name):
+            return OPAQUE
+        names_items = known.arguments or known.members or known.is_array or known.is_own_class
+        if type(value) is list and names_items:
+            return [self.convert(item, known.find_item(index), (*path, index)) for index, item in enumerate(value)]
+        if type(value) is dict and names_items:
+            entries = {key: self._convert_entry(item, known, key, path) for key, item in value.items()}
+            if known.is_own_class:
+                self._context.add_object(entries, OwnObject(partial(self._read_json, path), known, self._context))
+            return entries
+        return value
+
+    def _convert_entry(self, value: Any, owner: ObjectType, name: str, path: _Path) -> Any:
+        field = find_field(owner, name, self._classes) or ANY
+        if owner.is_own_class and is_quoted_number(value, field):
+            return decode_json(value.encode())
+        found = self.convert(value, field, (*path, name))
+        if owner.is_own_class and field.name == _DATE.name and type(found) in (str, int):
+            raise refuse_field(owner, name, field)
+        return found
+
+    def _read_json(self, path: _Path) -> bytes:
+        """FEEL's own values do not tell the Double 1.0 from the Integer 1."""
+        part = self._with_digits
+        for step in path:
+            part = part[step]
+        return msgspec.json.encode(part)
+
+    @cached_property
+    def _with_digits(self) -> Any:
+        return decode_losslessly(self._json)
 
 
 def _convert_single(value: Any, kind: str) -> Any:

@@ -25,6 +25,13 @@ _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
 _PROPERTY: Final = re.compile(r"(?<=[\w\]])\.([^\W\d]\w*)\b(?![.\[])")
 _MAKES_DATE: Final = re.compile(r'\b(?:date and time|date|now|today|duration)\s*\(|@"')
 _PART_OF_DATE: Final = re.compile(r"\.(?:year|month|day|weekday|hour|minute)\b")
+# A property, or a filter that may name one.
+_READS_PART: Final = re.compile(r"[\w\])](?:\.|\[\s*+)[^\W\d]|\bget value\b")
+_CONTEXT: Final = re.compile(r"(?<![$#])\{")
+# The `in` of a loop follows `for`, `some` or `every`.
+_LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")
+_SEARCHES: Final = re.compile(r"\b(?:list contains|index of|in)\b")
+_GETS_ENTRIES: Final = re.compile(r"\bget entries\b")
 _TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
 
 
@@ -39,7 +46,7 @@ class _Column(NamedTuple):
 def list_differences(decision: XmlElement) -> Iterator[Finding]:
     """Check a decision of a file that is read as Camunda 7."""
     for output, cells in _list_outputs(decision):
-        if not _read_type(output) and any(_MAKES_TIME.match(_read_text(cell)) for cell in cells):
+        if not _read_type(output) and any(_gives_time(_read_text(cell)) for cell in cells):
             yield Decisions.UNTYPED_OUTPUT.describe(name=repr(shorten(name_of(output))))
     columns = list(_list_columns(decision))
     for column in columns:
@@ -49,11 +56,23 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
         yield Decisions.WORD_CHARACTERS.describe()
     if any(it.type_ref == "date" for it in columns) or any(map(_USES_LOCAL_TIME.search, texts)):
         yield Events.TIME_ZONE.describe(noun="dates")
-    code = " ".join(_STRING.sub('""', text) for text in texts)
+    formulas = [_STRING.sub('""', text) for text in texts]
+    if any(_SEARCHES.search(_LOOP.sub("", it)) and _CONTEXT.search(it) for it in formulas):
+        yield Decisions.WRITTEN_CONTEXT.describe()
+    code = " ".join(formulas)
+    if _GETS_ENTRIES.search(code):
+        yield Decisions.ORDER_OF_ENTRIES.describe()
     has_dates = _MAKES_DATE.search(code) or any(it.type_ref == "date" for it in columns)
+    without_date_parts = _PART_OF_DATE.sub("", code)
+    if _READS_PART.search(without_date_parts):
+        yield Expressions.UNDECLARED_CLASSES.describe()
     if has_dates or _PART_OF_DATE.search(code):
-        for name in dict.fromkeys(_PROPERTY.findall(_PART_OF_DATE.sub("", code))):
+        for name in dict.fromkeys(_PROPERTY.findall(without_date_parts)):
             yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name)))
+
+
+def _gives_time(formula: str) -> bool:
+    return bool(_MAKES_TIME.match(formula) or (formula.startswith(("[", "{")) and _MAKES_DATE.search(formula)))
 
 
 def _describe_conversion(column: _Column) -> Iterator[Finding]:

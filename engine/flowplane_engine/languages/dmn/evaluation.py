@@ -7,7 +7,7 @@ from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
-from flowplane_engine.languages.dmn.camunda7 import convert, keep_java_values, name_results
+from flowplane_engine.languages.dmn.camunda7 import convert, keep_collections, keep_java_values, name_results
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.results import EvaluatedDecision as EvaluatedDecision
@@ -57,11 +57,13 @@ def evaluate(decision: Decision, context: Context, typed_variables: Mapping[str,
             if isinstance(logic := current.logic, Table):
                 found.result = apply_table(logic, found, context)
             else:
-                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref, zone)
+                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref, context)
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *[values for _, values in found.matches]], context)
             if current.file.is_camunda7 and is_plain:
                 keep_java_values(found, context)
+            if current.file.is_camunda7 and current is decision:
+                keep_collections(found, context)
             if current.file.is_camunda7 and current is not decision:
                 values, suppliers = name_results(found, context)
                 outputs |= values

@@ -22,13 +22,13 @@ class TableTrace:
 class EvaluatedDecision(TableTrace):
     """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`.
 
-    `java_values` has the results of the JUEL formulas without a declared type, which keep their classes.
+    `java_values` has the results of the formulas without a declared type whose JSON does not tell their classes.
     """
 
     decision: Decision
     result: Any = None
     before_failure: TableTrace | None = None
-    java_values: dict[Logic, Stored] | None = None
+    java_values: dict[Logic, Stored] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

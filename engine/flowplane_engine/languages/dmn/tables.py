@@ -23,10 +23,11 @@ def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     """Return a table's result, and record in `found` how it came about. Raises `EvaluationError`."""
     found.inputs = [column.expression.evaluate(context) for column in table.inputs]
     is_typed = any(column.type_ref for column in table.outputs)
-    zone = context.clock_zone
     matches = _match_cells
     if any(column.variable for column in table.inputs):
-        found.inputs = [convert(value, it.type_ref, zone) for value, it in zip(found.inputs, table.inputs, strict=True)]
+        found.inputs = [
+            convert(value, it.type_ref, context) for value, it in zip(found.inputs, table.inputs, strict=True)
+        ]
         matches = _match_named_cells
     for position in table.index.find_candidates(found.inputs, context):
         rule = table.rules[position]
@@ -35,7 +36,7 @@ def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
                 results = [cell.evaluate(context) for cell in rule.results]
                 if is_typed:
                     results = [
-                        convert(value, it.type_ref, zone) for value, it in zip(results, table.outputs, strict=False)
+                        convert(value, it.type_ref, context) for value, it in zip(results, table.outputs, strict=False)
                     ]
                 found.matches.append((rule, results))
         except EvaluationError as error:

@@ -127,16 +127,17 @@ class Compiler:
 
         is_in_filter = any("item" in names for names in self._defined)
 
+        # Who defines a name in the expression itself means that, and no property of a filter's item.
+        may_be_property = is_in_filter and not any(name in names for names in self._defined if names is not self._given)
+
         def find_variable(frame: Frame) -> Any:
             value = _look_up(frame, name)
+            if may_be_property and frame.context.objects is not None:
+                _check_items(frame, name, is_variable=value is not _NOTHING)
             if value is not _NOTHING:
                 return value
-            # In a filter, the name may be a property of the item.
-            if is_in_filter:
-                item = _look_up(frame, "item")
-                if item is OPAQUE:
-                    refuse_opaque(f"the item with {name!r}")
-                frame.context.check_absent(item, name)
+            if is_in_filter and _look_up(frame, "item") is OPAQUE:
+                refuse_opaque(f"the item with {name!r}")
             return frame.context.null(f"there is no variable {name!r}")
 
         return find_variable
@@ -368,6 +369,19 @@ def _look_up(frame: Frame, name: str) -> Any:
             return scope.variables[name]
         scope = scope.outer
     return _NOTHING
+
+
+def _check_items(frame: Frame, name: str, *, is_variable: bool) -> None:
+    """Raise `EvaluationError` if a name may be a getter of a Java object that a surrounding filter has as its item."""
+    objects = frame.context.objects
+    scope: Frame | None = frame
+    while objects is not None and scope is not None and name not in scope.variables:
+        java_object = objects.find(scope.variables)
+        if java_object is not None and is_variable:
+            java_object.check_not_hidden(name)
+        elif java_object is not None:
+            java_object.check_absent(name)
+        scope = scope.outer
 
 
 def _is_platform(node: syntax.Node) -> bool:

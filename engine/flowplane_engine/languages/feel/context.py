@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from flowplane_engine.languages.feel.errors import EvaluationError
+from flowplane_engine.languages.feel.java_objects import JavaObject, JavaObjects
 
 _MAX_NOTES = 10
 _STEPS = 1_000_000
@@ -74,8 +75,7 @@ class Context:
         self.host: Any = None
         # Whether the values that JUEL has just evaluated come from an application's own class. See `juel.guesses`.
         self.guesses_classes = False
-        # The contexts that stand for Java objects, by their ids. Each is kept, so that no other can get its id.
-        self.objects: dict[int, tuple[dict[str, Any], Callable[[str], None]]] | None = None
+        self.objects: JavaObjects | None = None
         # The element instance, if there is one, whose process instance FEEL reads as `camunda.processInstance`.
         self.instance: Any = None
 
@@ -102,16 +102,21 @@ class Context:
         if self.size < 0:
             raise EvaluationError("the expression produces too much data")
 
-    def add_object(self, value: dict[str, Any], check: Callable[[str], None]) -> None:
-        """Note a context that may lack properties which its Java object has. `check` gets the name of each."""
+    def add_object(self, value: dict[str, Any], java_object: JavaObject) -> None:
+        """Note that a context stands for an object of a Java application."""
         if self.objects is None:
-            self.objects = {}
-        self.objects[id(value)] = value, check
+            self.objects = JavaObjects()
+        self.objects.add(value, java_object)
 
     def check_absent(self, value: Any, name: str) -> None:
-        """Raise `EvaluationError` if a value lacks an entry that would not be null in Java."""
-        if self.objects is not None and id(value) in self.objects:
-            self.objects[id(value)][1](name)
+        """Raise `EvaluationError` if a value lacks an entry that might not be null in Java."""
+        if self.objects is not None and (java_object := self.objects.find(value)):
+            java_object.check_absent(name)
+
+    def check_search(self, value: Any) -> None:
+        """Raise `EvaluationError` if Java would search for a value with a method of its own."""
+        if self.objects is not None and (java_object := self.objects.find(value)):
+            java_object.check_search()
 
     def null(self, reason: str) -> Any:
         """Return null, and record the reason in case null turns out to be an error."""

@@ -203,6 +203,7 @@ def is_in(value: Any, test: Any, context: Context) -> bool | None:
         return test.matches(value, context)
     if type(test) is not list:
         return equals(value, test, context)
+    context.check_search(value)
     context.spend(len(test))
     is_clear = not test
     for item in test:

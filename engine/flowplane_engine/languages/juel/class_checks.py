@@ -40,6 +40,9 @@ def check_classes(classes: Any) -> None:
 
 
 def _check_field(text: Any, classes: OwnClasses, context: Context) -> None:
+    # Null says that the class has no such property.
+    if text is None:
+        return
     if type(text) is not str:
         raise ValueError(NEEDS_TYPE)
     if len(text) > _MAX_DECLARATION_LENGTH:
@@ -61,7 +64,7 @@ def _check_field(text: Any, classes: OwnClasses, context: Context) -> None:
     if not is_possible:
         raise ValueError(f"has the initial value {initial.decode()}, which does not fit the type {type_text}")
     try:
-        add_initial_values(value, field, context, msgspec.json.decode)
+        add_initial_values(value, field, context)
     except RecursionError:
         raise ValueError("has an initial value that contains itself") from None
     except EvaluationError as error:

@@ -15,10 +15,13 @@ import msgspec
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import format_moment, in_zone, to_millis, write_iso
+from flowplane_engine.languages.juel.object_types import read_object_type
+from flowplane_engine.languages.juel.own_classes import check_method, find_classes
 from flowplane_engine.languages.juel.values import (
     Date,
     Float,
     Json,
+    TypedMap,
     fits,
     is_number,
     is_whole,
@@ -47,6 +50,12 @@ def refuse_conversion(value: Any, target: str) -> EvaluationError:
     if type(value) is str:
         return EvaluationError(f"the String {value[:40]!r} cannot be converted to {target}")
     return EvaluationError(f"a value of type {name_type(value)} cannot be converted to {target}")
+
+
+def check_own_method(value: Any, method: str, context: Context) -> None:
+    """Raise `EvaluationError` if a value is an object of the application, whose class may override this method."""
+    if type(value) is TypedMap:
+        check_method(read_object_type(value.stored_type), method, find_classes(context.platform))
 
 
 def to_boolean(value: Any) -> bool:
@@ -107,6 +116,7 @@ def _write(value: Any, context: Context) -> str:
         case list():
             text = "[" + ", ".join([_write(item, context) for item in value]) + "]"
         case dict():
+            check_own_method(value, "toString", context)
             text = "{" + ", ".join([f"{key}={_write(item, context)}" for key, item in value.items()]) + "}"
         case Date():
             text = format_moment(in_zone(to_millis(value.moment), context.zone), "EEE MMM dd HH:mm:ss z y")

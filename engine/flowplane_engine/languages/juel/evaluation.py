@@ -11,10 +11,10 @@ from flowplane_engine.languages.juel.fields import read_field
 from flowplane_engine.languages.juel.guesses import find_key
 from flowplane_engine.languages.juel.host import MISSING, Run
 from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
-from flowplane_engine.languages.juel.object_types import read_object_type
+from flowplane_engine.languages.juel.object_types import has_guesses, read_object_type
 from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
 from flowplane_engine.languages.juel.syntax import Kind, Node
-from flowplane_engine.languages.juel.values import Owner, TypedMap, TypedValue, name_type
+from flowplane_engine.languages.juel.values import Owner, TypedList, TypedMap, TypedValue, name_type
 
 
 class MissingVariable(EvaluationError):
@@ -36,11 +36,18 @@ def evaluate(node: Node, run: Run) -> Any:
             chosen = parts[1] if to_boolean(evaluate(parts[0], run)) else parts[2]
             return evaluate(chosen, run)
         case Kind.PROPERTY:
-            return _evaluate_property(parts[0], parts[1], run)
+            return _note_guesses(_evaluate_property(parts[0], parts[1], run), run)
         case Kind.METHOD:
-            return _call_method(node, run)
+            return _note_guesses(_call_method(node, run), run)
     value = _compute(node, run)
     context.guesses_classes = False
+    return value
+
+
+def _note_guesses(value: Any, run: Run) -> Any:
+    """A part of a collection may have guessed classes, although the collection has none."""
+    if isinstance(value, TypedList | TypedMap):
+        run.context.guesses_classes |= has_guesses(value.stored_type)
     return value
 
 

@@ -8,21 +8,25 @@ import msgspec
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.juel.object_types import OBJECT, read_object_type
-from flowplane_engine.languages.juel.own_classes import ADD_INITIAL, find_classes, find_zero, list_absent, list_objects
+from flowplane_engine.languages.juel.own_classes import (
+    ADD_INITIAL,
+    find_classes,
+    find_declaration,
+    list_absent,
+    list_objects,
+)
 from flowplane_engine.languages.juel.stored import Stored
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from flowplane_engine.languages.feel import Context
     from flowplane_engine.languages.juel.object_types import ObjectType
 
-_decode_with_digits: Final = msgspec.json.Decoder(float_hook=msgspec.Raw).decode
+decode_losslessly: Final = msgspec.json.Decoder(float_hook=msgspec.Raw).decode
 # A field takes about as long to add and to convert as this many steps of an expression.
 _STEPS_PER_FIELD: Final = 10
 
 
-def add_initial_values(value: Any, known: ObjectType, context: Context, decode: Callable[[bytes], Any]) -> bool:
+def add_initial_values(value: Any, known: ObjectType, context: Context) -> bool:
     """Complete decoded JSON in place, and return whether it has changed. Raises `EvaluationError`."""
     classes = find_classes(context.platform)
     if not classes:
@@ -31,14 +35,15 @@ def add_initial_values(value: Any, known: ObjectType, context: Context, decode: 
     # The search also enters the values that are added here.
     for fields, owner in list_objects(value, known, classes):
         for name, item in fields.items():
-            if item is None and (zero := find_zero(owner, name, classes)):
-                fields[name] = decode(zero)
+            declaration = find_declaration(owner, name, classes) if item is None else None
+            if declaration and declaration.zero:
+                fields[name] = decode_losslessly(declaration.zero)
                 has_changed = True
         for name, initial in list_absent(fields, owner, classes).items():
             if initial is None:
                 raise EvaluationError(f"the JSON of {owner.name[:100]} lacks the field {name[:100]!r}. {ADD_INITIAL}")
             context.spend(_STEPS_PER_FIELD, len(name) + len(initial))
-            fields[name] = decode(initial)
+            fields[name] = decode_losslessly(initial)
             has_changed = True
     return has_changed
 
@@ -50,7 +55,7 @@ def complete(stored: Stored, context: Context) -> Stored:
     known = read_object_type(stored.type)
     if not known.has_own_class:
         return stored
-    value = _decode_with_digits(stored.json)
-    if add_initial_values(value, known, context, _decode_with_digits):
+    value = decode_losslessly(stored.json)
+    if add_initial_values(value, known, context):
         return Stored(msgspec.json.encode(value), stored.type)
     return stored

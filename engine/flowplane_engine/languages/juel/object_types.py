@@ -98,10 +98,14 @@ class ObjectType:
 
     @cached_property
     def has_guesses(self) -> bool:
-        """Whether Java may have other classes for parts of its JSON: inside an own class, or as a map's keys."""
+        """Whether Java may have other classes for parts of its JSON: inside an own class, or as a map's keys.
+
+        Its `members` do not count, because each has its own type, and says nothing about the items beside it.
+        """
         is_map = _MAP.fullmatch(self.name) is not None and bool(self.arguments)
         has_other_keys = is_map and not self.key_type and self.arguments[0].name not in (CLASSES["String"], ANY.name)
-        return has_other_keys or self.is_own_class or any(it.has_guesses for it in self.parts)
+        common = (self.item,) if self.is_array else self.arguments
+        return has_other_keys or self.is_own_class or any(it.has_guesses for it in common)
 
     @cached_property
     def parts(self) -> tuple[ObjectType, ...]:

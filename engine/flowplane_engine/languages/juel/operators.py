@@ -16,7 +16,15 @@ from flowplane_engine.languages.juel.big_numbers import (
     to_big_integer,
     to_decimal,
 )
-from flowplane_engine.languages.juel.coercion import spend_on_texts, to_boolean, to_double, to_text, to_units, to_whole
+from flowplane_engine.languages.juel.coercion import (
+    check_own_method,
+    spend_on_texts,
+    to_boolean,
+    to_double,
+    to_text,
+    to_units,
+    to_whole,
+)
 from flowplane_engine.languages.juel.guesses import find_key, match_classes
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime
 from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME, is_evident
@@ -128,6 +136,8 @@ def java_equals(left: Any, right: Any, context: Context) -> bool:
     if isinstance(left, list):
         return len(left) == len(right) and all(java_equals(a, b, context) for a, b in zip(left, right, strict=True))
     if isinstance(left, dict):
+        check_own_method(left, "equals", context)
+        check_own_method(right, "equals", context)
         return len(left) == len(right) and _has_entries(left, right, context)
     if isinstance(left, float | Decimal):
         # NaN equals itself, 0.0 differs from -0.0, and the BigDecimal 1.5 differs from 1.50.

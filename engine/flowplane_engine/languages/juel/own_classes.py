@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
@@ -41,6 +41,11 @@ def find_classes(platform: Mapping[str, Any] | None) -> OwnClasses:
     return declared if type(declared) is dict else NO_CLASSES
 
 
+def are_declared(classes: OwnClasses) -> bool:
+    """Return whether the cluster has the variable. Until then, an object is a map, as in the engine 1.9.0."""
+    return classes is not NO_CLASSES
+
+
 def split_declaration(text: str) -> tuple[str, bytes | None]:
     """Return the type and the JSON of the initial value in a text such as `int = 0`."""
     type_text, sign, initial = text.partition("=")
@@ -52,49 +57,75 @@ def _find_fields(owner: ObjectType, classes: OwnClasses) -> Mapping[str, Any]:
     return fields if type(fields) is dict else {}
 
 
+class Declaration(NamedTuple):
+    """What a team has declared about a field.
+
+    Attributes:
+        type_text: its type as Java's source has it.
+        initial: its JSON if an object's JSON lacks it, or None if the declaration does not say.
+    """
+
+    type_text: str
+    initial: bytes | None
+
+    @property
+    def zero(self) -> bytes | None:
+        """The JSON that Jackson gives a primitive field for null, or None for any other field."""
+        if not is_primitive(self.type_text):
+            return None
+        return b"false" if self.type_text == "boolean" else b"0"
+
+
+@lru_cache(maxsize=4000)
+def _read_declaration(text: str) -> Declaration:
+    type_text, initial = split_declaration(text)
+    try:
+        msgspec.json.decode(initial or b"")
+    except msgspec.DecodeError, RecursionError:
+        return Declaration(type_text, None)
+    return Declaration(type_text, initial)
+
+
+def find_declaration(owner: ObjectType, name: str, classes: OwnClasses) -> Declaration | None:
+    """Return the declaration of a field, if it has one."""
+    text = _find_fields(owner, classes).get(name)
+    return _read_declaration(text) if type(text) is str else None
+
+
 def find_field(owner: ObjectType, name: str, classes: OwnClasses) -> ObjectType | None:
     """Return the class of a property, or None if it is a field that nobody has declared."""
     if name in owner.members or not owner.is_own_class:
         return owner.find_item(name)
-    text = _find_fields(owner, classes).get(name)
-    return read_type(split_declaration(text)[0]) if type(text) is str else None
-
-
-def find_initial(owner: ObjectType, name: str, classes: OwnClasses) -> bytes | None:
-    """Return the JSON that a field has if an object's JSON lacks it, or None if its declaration does not say."""
-    text = _find_fields(owner, classes).get(name)
-    initial = split_declaration(text)[1] if type(text) is str else None
-    return initial if initial and _is_json(initial) else None
-
-
-def find_zero(owner: ObjectType, name: str, classes: OwnClasses) -> bytes | None:
-    """Return the JSON that Jackson gives a primitive field for null, or None for any other field."""
-    type_text = split_declaration(str(_find_fields(owner, classes).get(name)))[0]
-    if not is_primitive(type_text):
-        return None
-    return b"false" if type_text == "boolean" else b"0"
-
-
-@lru_cache(maxsize=4000)
-def _is_json(text: bytes) -> bool:
-    try:
-        msgspec.json.decode(text)
-    except msgspec.DecodeError, RecursionError:
-        return False
-    return True
+    declaration = find_declaration(owner, name, classes)
+    return read_type(declaration.type_text) if declaration else None
 
 
 def list_absent(value: Mapping[str, Any], owner: ObjectType, classes: OwnClasses) -> dict[str, bytes | None]:
-    """Return the declared fields that an object's JSON lacks, each with what `find_initial` returns."""
-    return {name: find_initial(owner, name, classes) for name in _find_fields(owner, classes) if name not in value}
+    """Return the declared fields that an object's JSON lacks, each with its initial value if it has one."""
+    absent = (name for name in _find_fields(owner, classes) if name not in value)
+    return {name: found.initial for name in absent if (found := find_declaration(owner, name, classes))}
+
+
+def is_no_property(owner: ObjectType, name: str, classes: OwnClasses) -> bool:
+    """Return whether the declaration null says that a class has neither a field nor a getter of this name."""
+    return _find_fields(owner, classes).get(name, "") is None
 
 
 def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
-    """Raise `EvaluationError` for a property that an object lacks, unless the cluster declares no class."""
-    if classes:
+    """Raise `EvaluationError` for a property that an object lacks, unless the cluster declares nothing."""
+    if are_declared(classes):
         raise EvaluationError(
             f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has. If the application "
             f'leaves the field out, declare it in {VARIABLE_NAME} with its initial value, as in "Date = null"'
+        )
+
+
+def check_method(owner: ObjectType, method: str, classes: OwnClasses) -> None:
+    """Raise `EvaluationError` where Java calls a method of an own class, unless the cluster declares nothing."""
+    if owner.is_own_class and are_declared(classes):
+        raise EvaluationError(
+            f"Camunda 7 calls {method}() of {owner.name[:100]} here, and {VARIABLE_NAME} declares no methods. "
+            "Use the object's fields instead, such as its id"
         )
 
 
@@ -119,11 +150,11 @@ def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str]]:
             continue
         owner = ObjectType(class_name)
         described[class_name] = {}
-        for name, text in fields.items():
-            if found := find_field(owner, name, classes):
-                type_text = split_declaration(str(text))[0]
-                written = type_text if is_primitive(type_text) else found.write()
-                initial = find_initial(owner, name, classes)
+        for name in fields:
+            declaration = find_declaration(owner, name, classes)
+            if declaration and (found := read_type(declaration.type_text)):
+                written = declaration.type_text if is_primitive(declaration.type_text) else found.write()
+                initial = declaration.initial
                 described[class_name][name] = f"{written} = {initial.decode()}" if initial else written
     return described
 

@@ -196,6 +196,14 @@ EXAMPLES = {
         line(assign("it", "due", "${dateTime().plusDays(1)}")),
         line(user("it", listener("end", "execution.setVariable('items', S('[]').elements())"))),
     ],
+    Expressions.UNDECLARED_CLASSES: [
+        with_input("${order.overdue ? 1 : 2}"),
+        with_input("${empty orders.get(0)[name]}"),
+        script("order.overdue"),
+        script("const { overdue } = order"),
+        decisions(literal("it", "late", "order.overdue")),
+        decisions(literal("it", "late", "orders[overdue]")),
+    ],
     Expressions.UNDECLARED_FIELD: [
         with_input("Due on ${order.due}"),
         script("order.getDue()"),
@@ -219,6 +227,14 @@ EXAMPLES = {
         decisions(table("it", "a", {"b": "integer"}, [["", "1"]], source_type="date")),
         decisions(table("it", '"2030-01-01T08:00:00Z"', {"b": "integer"}, [["", "1"]], source_type="date")),
     ],
-    Decisions.UNTYPED_OUTPUT: [decisions(literal("it", "wait", 'duration("P1D")'))],
+    Decisions.UNTYPED_OUTPUT: [
+        decisions(literal("it", "wait", 'duration("P1D")')),
+        decisions(literal("it", "limits", "{until: now()}")),
+    ],
+    Decisions.WRITTEN_CONTEXT: [
+        decisions(literal("it", "known", "{id: 7} in items")),
+        decisions(literal("it", "known", "list contains(items, {id: 7})")),
+    ],
+    Decisions.ORDER_OF_ENTRIES: [decisions(literal("it", "first", "get entries(limits)[1]"))],
     Decisions.WORD_CHARACTERS: [decisions(literal("it", "valid", r'matches(name, "^\\w+$")'))],
 }

@@ -5,7 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.core.rejections import CommandRejected
-from tests.core.camunda7.build import Camunda7, external, line, node, parameters, tag
+from tests.core.camunda7.build import Camunda7, decisions, external, line, literal, node, parameters, tag
 from tests.core.imports.sources import Import, activity, instance, task, variable
 
 ORDER = "com.shop.Order"
@@ -182,6 +182,45 @@ def test_the_warning_ends_with_the_declaration_of_its_field(classes, count):
     (deployed,) = scenario.deploy(line(external("work", parameters({"text": "Due on ${order.due}"}))))
 
     assert [it.code for it in deployed.warnings].count("UNDECLARED_FIELD") == count
+
+
+@pytest.mark.parametrize(("classes", "count"), [(None, 1), ({}, 0), ({ORDER: {}}, 0)])
+def test_a_property_gets_a_warning_and_is_null_until_the_cluster_has_the_variable(classes, count):
+    scenario = Camunda7(line())
+    if classes is not None:
+        declare(scenario, classes)
+
+    tasks = [external(topic, parameters({"text": "${empty order.note}"})) for topic in ("first", "second")]
+    (deployed,) = scenario.deploy(line(*tasks))
+    scenario.start(DUE)
+
+    assert [it.code for it in deployed.warnings].count("UNDECLARED_CLASSES") == count
+    assert len(scenario.all_jobs()) == count
+    assert len(scenario.incidents()) == 1 - count
+
+
+def decide(formula, expression, variables):
+    task = node(
+        "businessRuleTask", "decide", c_decisionRef="it", c_resultVariable="it", c_mapDecisionResult="singleEntry"
+    )
+    process = line(task, external("work", parameters({"value": f"${{{expression}}}"})))
+    scenario = Camunda7(process, decisions(literal("it", "result", formula)))
+    declare(scenario, {ORDER: {"part": f"{ORDER} = null"}})
+    scenario.start(variables | {"longs": ([7], "Object:java.util.List<java.lang.Long>")})
+    (job,) = scenario.all_jobs()
+    return scenario.job_variables(job)["value"]
+
+
+def test_an_undeclared_field_in_a_decisions_result_is_still_guessed():
+    order = ({"id": 7, "part": {}}, f"Object:{ORDER}")
+
+    assert decide("order", "longs.contains(it.id)", {"order": order}) is True
+
+
+def test_a_result_with_more_longs_than_a_type_can_name_is_guessed():
+    limits = {f"limit{number}": 7 for number in range(200)} | {"name": "Ada"}
+
+    assert decide("limits", "longs.contains(it.limit199)", {"limits": limits}) is True
 
 
 def stage(following, class_name, value, classes=None):

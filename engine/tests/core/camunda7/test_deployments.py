@@ -132,8 +132,8 @@ def test_a_name_that_may_be_a_bean_gets_one_warning():
         "a", parameters({"url": "${settings.url}", "id": "${execution.businessKey}"}, {"order": "${plain}"})
     )
     second = external("b", parameters({"port": "${settings.get('port')}", "total": "${order.total}"}))
-    (warning,) = Camunda7(line(first, second)).deployed[0].warnings
-    assert warning[:2] == ("a", "POSSIBLE_BEAN")
+    (warning,) = [it for it in Camunda7(line(first, second)).deployed[0].warnings if it.code == "POSSIBLE_BEAN"]
+    assert warning.element_id == "a"
     assert "'settings'" in warning.message
 
 

@@ -67,6 +67,7 @@ ALIKE = {
     "a cycle without a last date": timer("R/2030-01-01T00:00:00Z/PT1H"),
     "a date in numbers": with_input("${dateTime().toString(&quot;yyyy-MM-dd 'END'&quot;).length()}"),
     "a part of a text": with_input("${name.split(',')[0]}"),
+    "a loop that writes contexts": decisions(literal("it", "all", "for id in ids return {id: id}")),
     "an output of another type": decisions(table("it", "a", {"b": "integer"}, [["", "1"]])),
     "a typed value that is passed on": with_input("${execution.getVariableTyped('v')}"),
     "the value of a typed value": with_input("It is ${execution.getVariableTyped('v').value}"),

@@ -91,6 +91,9 @@ def test_a_long_broken_script_is_read_quickly(part):
         ("a?.lines.add?.(1); ++b.count; c.count ??= 2; d.lines[at[0]].count = 1; e['setX'](1)", list("acdeb")),
         ("throw new org.camunda.bpm.engine.delegate.BpmnError(order.count <= 1 ? 'few' : 'many')", []),
         ("var found = []; found.push(order.isPaid())", []),
+        ("(a || b.items).add(1)", ["a", "b"]),
+        ("function f() { return (ok ? a : b).total = 1 }", ["ok", "a", "b"]),
+        ("if (a) total = (a + b).toFixed(2) + (new Date()).setHours(0)", []),
     ],
 )
 def test_a_call_may_change_its_object_unless_it_is_known_to_only_read(script, expected):

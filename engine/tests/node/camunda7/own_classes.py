@@ -72,6 +72,7 @@ CLASSES = {
         "attempts": "long=7",
         "remarks": "List<String> = []",
         "address": f"{INVOICE_CLASS}$Address = {{}}",
+        "seven": None,
     },
     f"{INVOICE_CLASS}$Address": {"country": 'String = "DE"'},
 }

@@ -2,13 +2,16 @@
 
 import pytest
 from tests.core.camunda7.build import decisions, literal, node, parameters, repeat, table, tag
+from tests.node.camunda7.client import typed
 from tests.node.camunda7.own_classes import (
     DUE_MS,
+    INVOICE,
     INVOICE_CLASS,
     REFERENCE,
     WITH_INVOICE,
     declaring,
     deploy,
+    java,
     list_of,
     read,
     show,
@@ -78,7 +81,7 @@ def test_a_worker_gets_a_field_with_its_type(api, name):
 
 
 def test_a_worker_gets_an_inner_object_with_its_class(ours, name):
-    """Camunda 7 would store these in Java's serialization, which the class of its tests lacks."""
+    """Camunda 7 would give these to the worker in Java's serialization."""
     loop = repeat(True).replace("${items}", "${invoice.parts}")
     both = tag("c:list", tag("c:value", "${invoice}"), tag("c:value", "${invoice.parts[0]}"))
 
@@ -115,10 +118,10 @@ def test_the_default_of_a_form_field_sees_the_types_of_its_variables(api, name):
     assert api.get(f"task/{task}/form-variables", variableNames="time")["time"]["value"] == DUE_MS
 
 
-def decide(api, name, decision):
-    api.deploy(decisions(decision).replace(b' typeRef=""', b""), "rules.dmn")
+def decide(api, name, decision, *required, shown="result", variables=WITH_INVOICE):
+    api.deploy(decisions(decision, *required).replace(b' typeRef=""', b""), "rules.dmn")
     settings = {"c_decisionRef": name, "c_resultVariable": "result", "c_mapDecisionResult": "singleEntry"}
-    return read(api, name, node("businessRuleTask", "decide", **settings), show("result"))
+    return read(api, name, node("businessRuleTask", "decide", **settings), show(shown), variables=variables)
 
 
 @pytest.mark.parametrize(
@@ -140,6 +143,13 @@ def decide(api, name, decision):
         'invoice.address.country = "DE"',
         "invoice.parts[2].count = 0",
         "invoice.parts[2].state = null",
+        "count(invoices[id = seven]) = 1",
+        "invoice.seven = null",
+        "(for wanted in [7] return count(invoices[id = wanted])) = [1]",
+        'context put(invoice, "note", 1).partCount = null',
+        "context merge(invoice, {note: 1}).partCount = null",
+        'not(list contains(get entries(invoice).key, "partCount"))',
+        'invoice.address = {country: "DE"}',
     ],
 )
 def test_feel_sees_a_field_in_its_class(api, name, condition):
@@ -167,10 +177,97 @@ def test_feel_gives_an_incident_for_a_property_that_only_the_class_has(api, ours
     names = decide(api, name, literal(name, "result", condition))
 
     if api is ours:
-        (incident,) = api.get("incident", processDefinitionKeyIn=name)
-        assert f"the JSON of {INVOICE_CLASS} has no" in incident["incidentMessage"]
+        assert f"the JSON of {INVOICE_CLASS} has no" in read_incident(ours, name)
     else:
         assert names == ["is true"]
+
+
+def read_incident(ours, name):
+    (incident,) = ours.get("incident", processDefinitionKeyIn=name)
+    return incident["incidentMessage"]
+
+
+def test_a_variable_in_a_filter_gives_an_incident_while_a_getter_may_hide_it(api, ours, name):
+    decision = literal(name, "result", "count(invoices[partCount = 2])")
+
+    names = decide(api, name, decision, variables=WITH_INVOICE | {"partCount": typed("Integer", 5)})
+
+    if api is ours:
+        assert 'add "partCount": null to its fields' in read_incident(ours, name)
+    else:
+        assert names == ["is 1"]
+
+
+DUE = TEXTS["invoice.due"]
+RESULTS = [
+    ("[7]", "result.contains(seven)", "true"),
+    ('{ids: [7], name: "Ada", share: 7.5}', "longs.contains(result.ids[0])", "true"),
+    ("invoice", "result.partCount", ""),
+    ("invoice", "result.due", DUE),
+    ("invoice", "longs.contains(result.id)", "true"),
+    ("invoice", "longs.contains(result.count)", "false"),
+    ("invoice", "result.price * 3 - result.price", "39.98"),
+    ("invoice", "result.tags", "[a]"),
+    ("invoice", "result.names[7]", "Ada"),
+    ("invoice", "result.reference", REFERENCE),
+    ("invoice", "result.parts[0].due", DUE),
+    ("invoice.parts[3]", "result.price / 3", "33.3"),
+    ("invoice.address", "result", "{country=DE}"),
+    ("invoices[id = 7]", "result[0].due", DUE),
+    ("invoices", "longs.contains(result.get(0).get('count'))", "false"),
+    ("{first: invoice}", "result.first.due", DUE),
+    ('context put(invoice, "note", 1)', "result.due", DUE),
+    ('context put(invoice, "count", 7)', "longs.contains(result.count)", "true"),
+    ('context put(invoice, ["address", "floor"], 1)', "result.due", DUE),
+    ("context merge({due: 1}, invoice, {note: 1})", "result.due", DUE),
+]
+
+
+@pytest.mark.parametrize("is_required", [False, True], ids=["to a task", "to a decision"])
+@pytest.mark.parametrize(("formula", "expression", "expected"), RESULTS)
+def test_a_result_of_feel_has_the_same_classes_inside(api, name, formula, expression, expected, is_required):
+    invoice = INVOICE | {"parts": [*INVOICE["parts"], {"price": 100.0}]}
+    variables = WITH_INVOICE | {"invoice": java(INVOICE_CLASS, invoice)}
+
+    if is_required:
+        text = f"${{''}}${{{expression}}}"
+        reader = literal(name, "text", text, requires=[f"{name}a"], expressionLanguage="juel")
+        names = decide(api, name, reader, literal(f"{name}a", "result", formula), variables=variables)
+    else:
+        names = decide(api, name, literal(name, "result", formula), shown=expression, variables=variables)
+
+    assert names == [f"is {expected}"]
+
+
+def test_an_object_inside_a_result_keeps_its_class(api, ours, name):
+    names = decide(api, name, literal(name, "result", "invoice"), shown="result.parts[0].partCount")
+
+    if api is ours:
+        assert f"the JSON of {INVOICE_CLASS} has no 'partCount'" in read_incident(ours, name)
+    else:
+        assert names == ["is 0"]
+
+
+@pytest.mark.parametrize(
+    ("formula", "shown", "method"),
+    [
+        ("1", "invoice.address == invoice.parts[0].address", "equals"),
+        ("1", "invoices.contains(invoice)", "equals"),
+        ("1", "invoice.address.toString().equals('{country=DE}')", "toString"),
+        ("1", "invoice.address == '{country=DE}'", "toString"),
+        ("list contains(invoice.parts.address, invoice.address)", "result", "equals"),
+        ("index of(invoice.parts.address, invoice.address) != []", "result", "equals"),
+        ("invoice.address in invoice.parts.address", "result", "equals"),
+    ],
+)
+def test_what_needs_a_method_of_the_class_gives_an_incident(api, ours, name, formula, shown, method):
+    """Each would be true for maps."""
+    names = decide(api, name, literal(name, "result", formula), shown=shown)
+
+    if api is ours:
+        assert f"Camunda 7 calls {method}() of {INVOICE_CLASS}" in read_incident(ours, name)
+    else:
+        assert names == ["is false"]
 
 
 def test_a_decision_gives_an_incident_for_an_object_that_lacks_a_field_without_an_initial_value(ours, name):

@@ -8,6 +8,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.io.ObjectInputStream;
+import java.io.Serializable;
 import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.Date;
@@ -90,7 +91,7 @@ public class Server {
   }
 
   /** The tests declare this class to a cluster. As usual in an application, its fields are private. */
-  public static class Invoice {
+  public static class Invoice implements Serializable {
     private long id;
     private int count;
     private UUID reference;
@@ -110,7 +111,7 @@ public class Server {
 
     public enum State { OPEN, PAID }
 
-    public static class Address {
+    public static class Address implements Serializable {
       private String country = "DE";
 
       public String getCountry() { return country; }

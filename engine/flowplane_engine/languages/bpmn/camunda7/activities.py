@@ -24,6 +24,7 @@ from flowplane_engine.languages.bpmn.camunda7.script_needs import (
     list_changed,
     list_needs,
     name_property,
+    reads_property,
     removes_variable,
 )
 from flowplane_engine.languages.bpmn.camunda7_settings import ErrorDefinition
@@ -166,6 +167,8 @@ class ActivityReader:
             self._source.warnings.add(self._xml, *Scripts.REMOVED_VARIABLE.describe())
         if changed := list_changed(script):
             self._source.warnings.add(self._xml, *Scripts.CHANGE_IN_PLACE.describe(name=repr(shorten(changed[0]))))
+        if reads_property(script):
+            self._source.warnings.add(self._xml, *Expressions.UNDECLARED_CLASSES.describe())
         needs = list_needs(script)
         if all(map(name_property, needs)):
             for name in dict.fromkeys(map(name_property, needs)):

@@ -341,12 +341,19 @@ class Expressions(Difference):
         reason=_DEPENDS_ON_VALUES,
     )
     OWN_CLASSES = Unwarned(
-        "An Object of your own class is a map,",
-        "with the properties of its JSON and its declared initial values. Any other property gives an incident. It "
-        "gives null if you have declared no class at all, or if the object is a decision's result. "
-        "The object's text is that of a map, it equals a map with the same entries, and an enum in it is the text of "
-        "its name, also for a worker.",
-        reason=_DEPENDS_ON_VALUES,
+        "An Object of your own class has no methods.",
+        "Its properties are those of its JSON and its declared initial values, and an enum in it is the text of its "
+        "name, also for a worker. Whatever needs another getter, `equals` or `toString` gives an incident.",
+        reason="it depends on the values of variables, and the incident shows it",
+    )
+    UNDECLARED_CLASSES = Warned(
+        "Until you [set `JAVA_CLASSES`](../build/camunda7-classes.md), an Object of your own class is a map.",
+        "A property that its JSON lacks is null, its text is that of a map, and it equals a map with the same entries.",
+        place="the first element of a process, or decision of a file, that reads a property, "
+        "until you set that cluster variable",
+        warning="reads a property, which is null if the JSON of your own Java class lacks it. Declare your classes in "
+        "the cluster variable JAVA_CLASSES, or set it to an empty object if you have none",
+        code=WarningCode.UNDECLARED_CLASSES,
     )
     UNDECLARED_FIELD = Warned(
         "A field of your own class is what its JSON suggests,",
@@ -412,7 +419,8 @@ class Decisions(Difference):
 
     UNTYPED_OUTPUT = Warned(
         "An output in FEEL without a type gets the type that fits its value.",
-        "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration or a day is a text.",
+        "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration or a day is a text. "
+        "Inside a list or a context, each kind of time is a text.",
         place="a decision in which such an output makes a time or a duration",
         warning="gives a time or a duration in the output {name}, which has no type. It becomes a Date or a text, "
         "and has another class in Camunda 7",
@@ -422,6 +430,20 @@ class Decisions(Difference):
         "and not only those of English.",
         place="a decision whose pattern has it",
         warning=r"has \w in a pattern, which also matches letters such as é, unlike in Camunda 7: write [a-zA-Z0-9_]",
+    )
+    WRITTEN_CONTEXT = Warned(
+        "`list contains`, `index of` and `in` find a context by its entries.",
+        "Camunda 7 finds no equal of a context that the expression itself has written, as in `{id: 7} in items`.",
+        place="a decision with an expression that has both a context and such a search",
+        warning="may search a list for a context that it has written itself, which Camunda 7 does not find: "
+        "compare each item with = instead, which is the same in both",
+    )
+    ORDER_OF_ENTRIES = Warned(
+        "A context keeps the order of its entries,",
+        "also as a result or a text. In Camunda 7, hash codes decide the order of more than four entries.",
+        place="a decision that calls `get entries`",
+        warning="calls get entries(), whose order differs in Camunda 7 for more than four entries: "
+        "sort the entries if their order matters",
     )
     SINGLE_VALUE = Unwarned(
         "A single value in place of a list counts as a list of one,",

@@ -21,6 +21,7 @@ _VARIABLE_METHOD: Final = re.compile(r"(get|has|set|remove)Variable(Local)?(?:Ty
 _DATE_TIME_METHOD: Final = re.compile(r"dateTime|(?:plus|minus|with)[A-Z]\w+")
 _LIST_METHODS: Final = ("split", "keySet", "values", "elements", "elementList")
 _PATTERN_METHODS: Final = ("matches", "replaceAll", "replaceFirst", "split")
+_OWNERS: Final = ("execution", "task", "externalTask")
 _ARITHMETIC: Final = ("+", "-", "*", "/", "%")
 _QUOTED: Final = re.compile(r"'[^']*'")
 _NAME_IN_DATE: Final = re.compile(r"MMM|E")
@@ -67,6 +68,8 @@ def reads_local_time(expressions: Iterable[JuelExpression]) -> bool:
 
 def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]:
     """Check all expressions of an element or a flow."""
+    if any(map(_reads_property, _walk(expressions))):
+        yield Expressions.UNDECLARED_CLASSES.describe()
     for node in _walk(expressions):
         if _reads_execution_id(node):
             yield Variables.EXECUTION_ID.describe()
@@ -145,12 +148,21 @@ def _walk(expressions: Iterable[JuelExpression]) -> Iterator[Node]:
         waiting.extend(node.parts)
 
 
+def _find_root(node: Node) -> Node:
+    while node.kind is Kind.PROPERTY:
+        node = node.parts[0]
+    return node
+
+
+def _reads_property(node: Node) -> bool:
+    """Return whether it reads a part of a value by a name, and not by a position."""
+    if node.kind is not Kind.PROPERTY or any(_is_name(_find_root(node), it) for it in _OWNERS):
+        return False
+    return node.parts[1].kind is not Kind.LITERAL or isinstance(node.parts[1].value, str)
+
+
 def _name_field(node: Node) -> str:
     """Return the name of a property that a node reads from a variable or from a part of one, or ""."""
-    owner = node
-    while owner.kind is Kind.PROPERTY:
-        owner = owner.parts[0]
-    if owner is node or owner.kind is not Kind.NAME or owner.value in ("execution", "task", "externalTask"):
-        return ""
-    name = node.parts[1].value
-    return name if node.parts[1].kind is Kind.LITERAL and isinstance(name, str) else ""
+    if _reads_property(node) and _find_root(node).kind is Kind.NAME and node.parts[1].kind is Kind.LITERAL:
+        return str(node.parts[1].value)
+    return ""

@@ -83,10 +83,13 @@ _ACCESSOR: Final = re.compile(r"(?:get|is|set)([A-Z])(\w*)\(\)")
 _ARGUMENTS: Final = re.compile(r"\((?:[^()]|\((?:[^()]|\([^()]*+\))*+\))*+\)")
 _INDEX: Final = r"\[(?:[^\[\]]|\[[^\[\]]*+\])*+\]"
 _ASSIGNMENT: Final = r"(?:[-+*/%&|^]|\*\*|&&|\|\||\?\?|<<|>>>?)?=(?![=>])|\+\+|--"
-# A name with the properties, calls and indexes behind it, and the sign of an assignment to those.
-_PATH: Final = re.compile(
-    rf"(?<!\.)({_NAME})(?=((?:\.[\w$]++|{_ARGUMENTS.pattern}|{_INDEX})++\(?)( ?(?:{_ASSIGNMENT}))?)"
-)
+# The properties, calls and indexes behind a value, and the sign of an assignment to those.
+_STEPS: Final = rf"((?:\.[\w$]++|{_ARGUMENTS.pattern}|{_INDEX})++\(?)( ?(?:{_ASSIGNMENT}))?"
+_PATH: Final = re.compile(rf"(?<!\.)({_NAME})(?={_STEPS})")
+# The same for an expression in parentheses, as in `(a || b).add(1)`.
+_GROUP_PATH: Final = re.compile(rf"(?<![\w$)\]])(?=({_ARGUMENTS.pattern}){_STEPS})")
+_KEYWORD: Final = re.compile(rf"(?<![\w$.])(?:{'|'.join(sorted(_KEYWORDS))})(?=\()")
+_ROOT: Final = re.compile(rf"(?<!\.){_NAME}")
 # A method whose name is computed has none here.
 _METHOD_CALL: Final = re.compile(r"(?:\.([\w$]++)|\])\(")
 # What does not change the meaning of a path: spaces, and the signs of optional chaining.
@@ -104,10 +107,11 @@ _READING_PREFIX: Final = re.compile(r"(?:get|is|has|to)[A-Z]")
 # With a second argument, this method of Spin sets the property.
 _READ_OF_SPIN: Final = re.compile(r"\.prop\([^,()]*+\)")
 # `Array` is missing because of calls such as `Array.prototype.push.call(list, item)`.
-_BUILT_IN: Final = _KEYWORDS | _split("Date JSON Java Math Number Object Packages S String com console java org")
+_BUILT_IN: Final = _KEYWORDS | _split("Date JSON Java Math Number Object Packages S String com console java new org")
 _CHANGED_BY_PREFIX: Final = re.compile(
     rf"(?:\bdelete |\+\+|--)({_NAME})[.\[]|\bObject\.(?:assign|defineProperty)\( ?({_NAME})"
 )
+_PROPERTY: Final = re.compile(r"\.(?!length\b)[A-Za-z_$][\w$]*+(?!\()|[\w$)\]]\[(?!\d)|\} ?=(?![=>])")
 _NEW_OBJECT: Final = re.compile(rf"({_NAME}) ?= ?(?:new\b|[\[{{])")
 
 
@@ -118,6 +122,9 @@ def list_changed(script: str) -> list[str]:
     code = _PADDING.sub("", code)
     own = set(_NEW_OBJECT.findall(code))
     changed = [name for name, path, sign in _PATH.findall(code) if sign or _may_change(path)]
+    for group, path, sign in _GROUP_PATH.findall(_KEYWORD.sub(";", code)):
+        if sign or _may_change(path):
+            changed += _ROOT.findall(_TEXT.sub("", group))
     changed += map("".join, _CHANGED_BY_PREFIX.findall(code))
     return [name for name in dict.fromkeys(changed) if name not in own and name not in _BUILT_IN]
 
@@ -125,6 +132,12 @@ def list_changed(script: str) -> list[str]:
 def _may_change(path: str) -> bool:
     methods = _METHOD_CALL.findall(_ARGUMENTS.sub("()", _READ_OF_SPIN.sub("", path)))
     return any(name not in _READING_METHODS and not _READING_PREFIX.match(name) for name in methods)
+
+
+def reads_property(script: str) -> bool:
+    """Return whether it uses a member that it does not call, as in `order.total`."""
+    code = _PADDING.sub("", _PACKAGE.sub("0", _TEXT.sub("''", _blank_literals(script))))
+    return _PROPERTY.search(code) is not None
 
 
 def name_property(need: str) -> str:

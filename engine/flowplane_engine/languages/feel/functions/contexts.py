@@ -43,32 +43,32 @@ def make_context(entries: list[dict[str, Any]]) -> dict[str, Any]:
     return context
 
 
-@builtin("context put(context: context, key: string, value: any)")
-def put(context: dict[str, Any], key: str, value: Any) -> dict[str, Any]:
+@builtin("context put(context: context, key: string, value: any)", takes_context=True)
+@builtin("put(context: context, key: string, value: any)", takes_context=True)  # the name in older models
+def put(context: Context, entries: dict[str, Any], key: str, value: Any) -> dict[str, Any]:
     """Set the value of a key."""
-    return {**context, key: value}
+    return merge(context, [entries, {key: value}])
 
 
-builtin("put(context: context, key: string, value: any)")(put)  # the name in older models
-
-
-@builtin("context put(context: context, keys: list, value: any)")
-def put_by_path(context: dict[str, Any], keys: list[str], value: Any) -> dict[str, Any]:
+@builtin("context put(context: context, keys: list, value: any)", takes_context=True)
+def put_by_path(context: Context, entries: dict[str, Any], keys: list[str], value: Any) -> dict[str, Any]:
     """Set the value at the end of a path of keys."""
     if not keys or not all(type(key) is str for key in keys):
         raise ValueError("the path must be a non-empty list of strings")
-    changed = inner = dict(context)
+    levels = [entries]
     for key in keys[:-1]:
-        next_inner = inner.get(key)
-        inner[key] = inner = dict(next_inner) if type(next_inner) is dict else {}
-    inner[keys[-1]] = value
-    return changed
+        inner = levels[-1].get(key)
+        levels.append(inner if type(inner) is dict else {})
+    for level, key in zip(levels[:0:-1], keys[:0:-1], strict=True):
+        value = put(context, level, key, value)
+    return put(context, entries, keys[0], value)
 
 
-@builtin("context merge(contexts: list)", takes_items=True)
-def merge(contexts: list[dict[str, Any]]) -> dict[str, Any]:
+@builtin("context merge(contexts: list)", takes_context=True, takes_items=True)
+@builtin("put all(contexts: list)", takes_context=True, takes_items=True)  # the name in older models
+def merge(context: Context, contexts: list[dict[str, Any]]) -> dict[str, Any]:
     """Join contexts; of the same key, the last value counts."""
-    return {key: value for context in contexts for key, value in context.items()}
-
-
-builtin("put all(contexts: list)", takes_items=True)(merge)  # the name in older models
+    merged = {key: value for entries in contexts for key, value in entries.items()}
+    if context.objects is not None:
+        context.objects.add_copy(merged, contexts)
+    return merged

@@ -29,12 +29,14 @@ def index_of(items: list[Any], position: Number) -> int:
 @builtin("list contains(list: list, element: any)", takes_context=True)
 def list_contains(context: Context, items: list[Any], element: Any) -> bool:
     """Return whether an item is equal to the element."""
+    context.check_search(element)
     return any(equals(item, element, context) for item in items)
 
 
 @builtin("index of(list: list, match: any)", takes_context=True)
 def find_positions(context: Context, items: list[Any], match: Any) -> list[int]:
     """List the positions of all items that are equal to a value."""
+    context.check_search(match)
     return [position for position, item in enumerate(items, 1) if equals(item, match, context)]
 
 

@@ -12,7 +12,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution, name_task
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select
-from flowplane_engine.languages.juel.own_classes import describe_classes, find_classes
+from flowplane_engine.languages.juel.own_classes import are_declared, describe_classes, find_classes
 from flowplane_engine.node.gateway.calls.camunda7 import NO_CONTENT, run_camunda7
 from flowplane_engine.node.gateway.camunda7.commands import (
     Fetch,
@@ -151,7 +151,9 @@ def _describe(fetch: Fetch, engine: Engine, job: Job) -> LockedTask:
     if job.failure is not None:
         message, details = job.failure
         task |= {"retries": job.retries, "errorMessage": message or None, "errorDetails": details or None}
-    if job.type.startswith("script:") and (classes := find_classes(engine.state.cluster_variables.platform)):
+    if job.type.startswith("script:") and are_declared(
+        classes := find_classes(engine.state.cluster_variables.platform)
+    ):
         task["javaClasses"] = describe_classes(classes)
     if fetch.has_properties:
         task["extensionProperties"] = msgspec.Raw(engine.job_headers(job))

@@ -1,0 +1,52 @@
+"""Knows which contexts stand for objects of a Java application. Camunda 7's FEEL also sees their methods."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+
+class JavaObject(Protocol):
+    """Each check raises `EvaluationError` if the result would depend on a method, which the engine cannot see."""
+
+    def check_absent(self, name: str) -> None:
+        """Check that a property which the context lacks is null."""
+
+    def check_not_hidden(self, name: str) -> None:
+        """Check that a variable in a filter is not hidden by a property which the context lacks."""
+
+    def check_search(self) -> None:
+        """Check that the object can be searched for in a list."""
+
+    def read_field(self, name: str) -> Any:
+        """Return an entry as Java has it."""
+
+
+class JavaObjects:
+    """Finds contexts by their ids. Each is kept, so that no other can get its id."""
+
+    def __init__(self) -> None:
+        self._objects: dict[int, tuple[dict[str, Any], JavaObject]] = {}
+        self._copies: dict[int, tuple[dict[str, Any], dict[str, JavaObject]]] = {}
+
+    def add(self, entries: dict[str, Any], java_object: JavaObject) -> None:
+        """Note the object for which a context stands."""
+        self._objects[id(entries)] = entries, java_object
+
+    def add_copy(self, merged: dict[str, Any], sources: Iterable[dict[str, Any]]) -> None:
+        """Note which entries of a merged context are fields of objects. Such a context has no methods."""
+        owners = {key: self.find_owner(source, key) for source in sources for key in source}
+        if fields := {key: owner for key, owner in owners.items() if owner is not None}:
+            self._copies[id(merged)] = merged, fields
+
+    def find(self, value: Any) -> JavaObject | None:
+        """Return the object for which a value stands."""
+        found = self._objects.get(id(value))
+        return found[1] if found else None
+
+    def find_owner(self, entries: dict[str, Any], key: str) -> JavaObject | None:
+        """Return the object whose field an entry is."""
+        copy = self._copies.get(id(entries))
+        return copy[1].get(key) if copy else self.find(entries)
