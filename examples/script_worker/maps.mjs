@@ -197,12 +197,19 @@ export class ApplicationObject extends JavaObject {
   equals(other) { return findJava(other) instanceof ApplicationObject && this.refuse("compare", "Compare its properties."); }
   toString() { return realm.isLogging ? this.type.name : super.toString(); }
 
+  #checkDeclared({ key, value }) {
+    if (!this.type.findField(key) && !isEvidentField(value)) {
+      throw new Unsupported(`JSON does not tell the Java type of ${key} in ${this.type.name}. ${DECLARE}`);
+    }
+  }
+
   #readField({ key, value }) {
     const opaque = findJava(value) instanceof OpaqueValue ? findJava(value) : {};
     if (opaque.singleClass === LONG) throw new Unsupported(`The number ${opaque.json} is not exact in JavaScript.`);
     if (opaque.singleClass === DATE) {
       throw new Unsupported(`The Date ${key} of ${this.type.name} has a format of its own. Declare it as String.`);
     }
+    if (hasDeclarations()) this.#checkDeclared({ key, value });
     guesses.areMade ||= !this.type.findField(key)?.isExact && !isEvidentField(value);
     return value;
   }
@@ -222,9 +229,7 @@ export class ApplicationObject extends JavaObject {
     const field = verb && this.table.listInAnyOrder().find(({ key }) => key.toLowerCase() === property.toLowerCase());
     if (!field) return undefined;
     if (verb === "set") return (value) => this.write(field.key, toJava(value)) ?? null;
-    if (!this.type.findField(field.key) && !isEvidentField(field.value)) {
-      throw new Unsupported(`JSON does not tell what ${name} of ${this.type.name} returns. ${DECLARE}`);
-    }
+    this.#checkDeclared(field);
     return () => this.#readField(field);
   }
 

@@ -39,7 +39,6 @@ _WARNINGS = {
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.NO_TIME_ZONE: "a Camunda 7 timer or task date that depends on a time zone, until one is chosen",
     WarningCode.UNDECLARED_CLASSES: "a Camunda 7 model that reads a property, until `JAVA_CLASSES` is set",
-    WarningCode.UNDECLARED_FIELD: "a property whose Java class matters, until it is declared",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
     WarningCode.RUNS_DIFFERENTLY: "an element that [may run differently](camunda7-differences.md) than in Camunda 7",
     WarningCode.MISSING_VALUE: "a null, such as that of a missing cluster variable or a name without backticks",

@@ -29,6 +29,7 @@ _MISSING = "The cluster has refused or deleted it during this import. Abort, and
 _IMPORTANCES = {
     **dict.fromkeys(("RUNS_DIFFERENTLY", "MISSING_MODEL", "MISSING_VALUE", "MORE_WARNINGS"), Importance.DECISIVE),
     "NO_TIME_ZONE": Importance.DECISIVE,
+    "UNDECLARED_CLASSES": Importance.DECISIVE,
     "MISSING_IN_WORKER": Importance.DECISIVE,
     "IGNORED_SETTING": Importance.MINOR,
 }

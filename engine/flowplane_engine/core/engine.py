@@ -642,6 +642,8 @@ class Engine:
         except EvaluationError as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The variables are invalid: {error}.") from None
         evaluation = evaluate(decision, context, typed)
+        # They refer to the context, and a cycle would keep both in memory.
+        context.variables = {}
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------

@@ -98,7 +98,7 @@ class Previewer:
                 self._add_errors(name, error.element_ids)
                 if isinstance(error, ModelErrorWithWarnings):
                     # Only the cluster knows whether it needs these, and a refused file is not compared with it.
-                    of_cluster = WarningCode.NO_TIME_ZONE, WarningCode.UNDECLARED_CLASSES, WarningCode.UNDECLARED_FIELD
+                    of_cluster = WarningCode.NO_TIME_ZONE, WarningCode.UNDECLARED_CLASSES
                     self.warn(name, [it for it in error.warnings if it.code not in of_cluster])
                 self._files[name]["models"] += islice(_list_invalid_processes(content), _MAX_DIAGRAMS)
         self._tags = {name: tag for _, model in self._models for name, tag in _read_tags(model).items()}

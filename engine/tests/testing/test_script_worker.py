@@ -387,6 +387,14 @@ def test_a_script_that_depends_on_the_class_of_an_undeclared_field_gets_an_incid
     assert "Declare the field's type in the cluster variable JAVA_CLASSES" in outcome
 
 
+@pytest.mark.parametrize("script", ["order.count", "order.partCount"])
+def test_an_empty_declaration_lets_a_script_guess_nothing(api, script):
+    with own_classes.declaring(api, {}):
+        outcome, _ = run(api, script, own_classes.GIVEN)
+
+    assert "JAVA_CLASSES" in outcome
+
+
 def test_a_script_adds_many_objects_of_its_own_to_a_list_of_other_items(api):
     outcome, changed = run(api, "for (var id = 0; id < 100; id++) names.add({ id: id }); null")
 

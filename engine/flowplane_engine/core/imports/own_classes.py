@@ -17,10 +17,9 @@ from flowplane_engine.languages.juel.own_classes import (
     ADD_INITIAL,
     VARIABLE_NAME,
     OwnClasses,
-    find_field,
-    is_evident,
     list_absent,
     list_objects,
+    list_undeclared,
 )
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import detach_types
@@ -47,9 +46,8 @@ def require_declared_fields(scope: ElementInstance, variables: bytes, classes: O
         # Without declarations, a property that the JSON lacks would be null, so each class in use needs one.
         if owner.name not in classes and may_read(variable):
             undeclared.setdefault(owner.name, set())
-        for name, item in value.items():
-            if not is_evident(item) and not find_field(owner, name, classes) and may_read(name):
-                undeclared[owner.name].add(name[:100])
+        for name in filter(may_read, list_undeclared(value, owner, classes)):
+            undeclared[owner.name].add(name[:100])
         for name, initial in list_absent(value, owner, classes).items():
             if not initial and may_read(variable):
                 absent[owner.name].add(name[:100])

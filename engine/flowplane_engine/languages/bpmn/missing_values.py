@@ -11,7 +11,7 @@ from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.warnings import WarningCode
-from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
+from flowplane_engine.languages.juel.own_classes import are_declared, find_classes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -24,7 +24,7 @@ _STRING_OR_COMMENT: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|//[^\n]*|/\*.*?(?:\*
 _PATH: Final = re.compile(r"\w+(?:\s*\.\s*\w+)*")
 _QUOTED_PATH: Final = re.compile(r"(?:\w+|`[^`]*`)(?:\s*\.\s*(?:\w+|`[^`]*`))*")
 _READ_VARIABLE: Final = re.compile(r" reads camunda\.vars(\S*), which is null because ")
-_USED_PROPERTY: Final = re.compile(r" uses the property '(.*)'\. If ")
+
 _MAX_PATH_LENGTH: Final = 300
 _OWN_NAME: Final = re.compile(r"\b(camunda|secrets)\s*(?::|\bin\b)")
 _OTHER_PLACEHOLDER: Final = re.compile(r"\{\{\s*camunda\.(?:secrets|vars)\.[\w.-]+\s*\}\}")
@@ -78,8 +78,8 @@ def drop_provided(
         warnings = (warning for warning in warnings if warning.code is not WarningCode.NO_TIME_ZONE)
     if platform is None:
         return list(warnings)
-    classes = platform["vars"]["env"].get(VARIABLE_NAME)
-    warnings = [warning for warning in warnings if not _is_declared(warning, classes)]
+    if are_declared(find_classes(platform)):
+        warnings = (warning for warning in warnings if warning.code is not WarningCode.UNDECLARED_CLASSES)
     scopes = {"", *(f".{scope}" for scope in platform["vars"])}
     paths = tuple(f".{scope}.{name}." for scope, values in platform["vars"].items() for name in values)
 
@@ -88,16 +88,6 @@ def drop_provided(
         return found is not None and (found[1] in scopes or f"{found[1]}.".startswith(paths))
 
     return [warning for warning in warnings if not is_provided(warning)]
-
-
-def _is_declared(warning: ModelWarning, classes: Any) -> bool:
-    """An empty declaration says that the application has no classes of its own."""
-    if warning.code is WarningCode.UNDECLARED_CLASSES:
-        return type(classes) is dict
-    found = _USED_PROPERTY.search(warning.message)
-    if warning.code is not WarningCode.UNDECLARED_FIELD or found is None or type(classes) is not dict:
-        return False
-    return not classes or any(type(fields) is dict and fields.get(found[1]) for fields in classes.values())
 
 
 def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Iterator[str]:

@@ -33,7 +33,6 @@ class WarningCode(StrEnum):
     RUNS_DIFFERENTLY = "RUNS_DIFFERENTLY"
     NO_TIME_ZONE = "NO_TIME_ZONE"
     UNDECLARED_CLASSES = "UNDECLARED_CLASSES"
-    UNDECLARED_FIELD = "UNDECLARED_FIELD"
     NOT_EXECUTABLE = "NOT_EXECUTABLE"
     INVALID_FORM = "INVALID_FORM"
     MISSING_MODEL = "MISSING_MODEL"
@@ -52,7 +51,12 @@ class ModelWarning(NamedTuple):
 
 
 # These show late or never, whereas a missing worker shows at once. So the others must not crowd them out.
-_DECISIVE: Final = (WarningCode.RUNS_DIFFERENTLY, WarningCode.NO_TIME_ZONE, WarningCode.MISSING_IN_WORKER)
+_DECISIVE: Final = (
+    WarningCode.RUNS_DIFFERENTLY,
+    WarningCode.NO_TIME_ZONE,
+    WarningCode.UNDECLARED_CLASSES,
+    WarningCode.MISSING_IN_WORKER,
+)
 MORE_WARNINGS: Final = ModelWarning("", WarningCode.MORE_WARNINGS, "There are more warnings than can be listed.")
 
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from decimal import Decimal
-from functools import partial
+from functools import partial, reduce
+from math import isfinite
+from operator import add
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.languages.dmn.camunda7_dates import read_date, write_date
@@ -13,15 +15,18 @@ from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.dmn.camunda7_values import to_java
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
-from flowplane_engine.languages.feel import Context, EvaluationError, as_text, encode_json, type_name
+from flowplane_engine.languages.feel import Context, EvaluationError, as_text, decode_json, encode_json, type_name
 from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map, type_of
 from flowplane_engine.languages.juel.coercion import to_text
+from flowplane_engine.languages.juel.inference import UnnamedClasses
 from flowplane_engine.languages.juel.stored import mark_as_guessed, store
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.languages.variable_types import fits_type
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.languages.dmn.results import EvaluatedDecision, Evaluation
 
 # The formula of an empty output cell. Camunda 7 leaves it out of its row, unlike a cell that says null.
@@ -29,8 +34,12 @@ EMPTY_CELL: Final = "= null"
 
 _TYPES: Final = ("string", "boolean", "integer", "long", "double", "date")
 _NUMBER: Final = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?([eE][-+]?[0-9]{1,2})?")
+# Finding the classes in more JSON would use up the steps that an expression has.
+_MAX_TYPED_BYTES: Final = 100_000
 _MAP: Final = "Object:java.util.HashMap"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
+
+type Row = dict[str, Stored]
 
 
 def convert(value: Any, type_ref: str, context: Context) -> Any:
@@ -51,6 +60,26 @@ def convert(value: Any, type_ref: str, context: Context) -> Any:
     if type_ref in ("integer", "long") and _NUMBER.fullmatch(text) and fits_type(text.encode(), type_ref.title()):
         return int(text)
     raise EvaluationError(f"{text[:100]!r} is no value of the type {type_ref}")
+
+
+def read_aggregated(values: list[Any]) -> list[Any]:
+    """Return the values of an aggregation. A text counts as its number, and one fraction makes Doubles of them all."""
+    numbers = [decode_json(str(Decimal(it)).encode()) if _is_number_text(it) else it for it in values]
+    if all(type_name(it) == "number" for it in numbers) and any(type(it) is not int for it in numbers):
+        return list(map(Decimal, numbers))
+    return numbers
+
+
+def add_doubles(numbers: list[Decimal]) -> Decimal:
+    """Add as Java does, which rounds after each step. Raises `EvaluationError`."""
+    total = reduce(add, map(float, numbers))
+    if not isfinite(total):
+        raise EvaluationError("the sum is beyond the range of a Double")
+    return Decimal(repr(total))
+
+
+def _is_number_text(value: Any) -> bool:
+    return type(value) is str and _NUMBER.fullmatch(value) is not None
 
 
 class _Cell(NamedTuple):
@@ -75,7 +104,9 @@ def _list_cells(found: EvaluatedDecision) -> list[dict[str, _Cell]]:
     if table.aggregation or not found.matches:
         # Without a match, these are the default outputs of a Camunda 8 table.
         values = found.result if len(table.outputs) > 1 else {first.name: found.result}
-        return [{name: _Cell(value, first.type_ref) for name, value in values.items()}]
+        is_double = bool(found.matches) and found.decision.file.is_camunda7 and type(found.result) is Decimal
+        type_ref = first.type_ref or ("double" if is_double else "")
+        return [{name: _Cell(value, type_ref) for name, value in values.items()}]
     rows = []
     for rule, results in found.matches:
         cells = zip(table.outputs, results, rule.results, rule.result_texts, strict=False)
@@ -94,27 +125,8 @@ def keep_java_values(found: EvaluatedDecision, context: Context) -> None:
     found.java_values = {formula: formula.evaluate_stored(context) for formula in formulas}
 
 
-def keep_collections(found: EvaluatedDecision, context: Context) -> None:
-    """Add the lists and contexts of FEEL to the `java_values` of the decision that was asked for."""
-    for row in _list_cells(found):
-        for cell in row.values():
-            if cell.formula and cell.formula not in found.java_values and type(cell.value) in (list, dict):
-                found.java_values[cell.formula] = _store_collection(cell.value, context)
-
-
-def _store_collection(value: list[Any] | dict[str, Any], context: Context) -> Stored:
-    context.guesses_classes = False
-    try:
-        return store(to_java(value, "", context), context)
-    except EvaluationError:
-        if context.objects is not None:
-            raise
-    # No type can name each Long in it. They are all that its JSON does not tell, so a comparison may guess them.
-    return mark_as_guessed(Stored(encode_json(value)))
-
-
 def _find_java_value(found: EvaluatedDecision, cell: _Cell) -> Stored | None:
-    return found.java_values.get(cell.formula) if cell.formula else None
+    return found.java_values.get(cell.formula) if found.java_values and cell.formula else None
 
 
 def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, Any], dict[str, Supplier]]:
@@ -137,14 +149,44 @@ def _collect(column: list[Supplier]) -> TypedList:
     return TypedList([supplier() for supplier in column])
 
 
-def list_rows(evaluation: Evaluation) -> list[dict[str, Stored]]:
-    """Return the result list of a successful evaluation."""
+def list_rows(evaluation: Evaluation) -> list[Row]:
+    """Return the result list of a successful evaluation. Raises `EvaluationError`."""
+    return _store_rows(evaluation, list)
+
+
+def _store_rows[Shaped](evaluation: Evaluation, shape: Callable[[list[Row]], Shaped]) -> Shaped:
+    """Give a result its shape, with a type that names the classes inside FEEL's lists and contexts.
+
+    Without declared objects, those are only Longs. Where a type cannot name them all, a comparison may guess them.
+    """
     found = evaluation.decisions[-1]
-    zone = evaluation.zone
-    return [
-        {name: _find_java_value(found, cell) or _store(cell.value, cell.type_ref, zone) for name, cell in row.items()}
-        for row in _list_cells(found)
-    ]
+    context = evaluation.context
+    cells = _list_cells(found)
+
+    def store_with(store_collection: Callable[[Any, Context], Stored]) -> Shaped:
+        def store_cell(cell: _Cell) -> Stored:
+            if stored := _find_java_value(found, cell):
+                return stored
+            if type(cell.value) in (list, dict):
+                return store_collection(cell.value, context)
+            return _store(cell.value, cell.type_ref, evaluation.zone)
+
+        return shape([{name: store_cell(cell) for name, cell in row.items()} for row in cells])
+
+    collections = [it.value for row in cells for it in row.values() if type(it.value) in (list, dict)]
+    objects = context.objects
+    if objects is not None and objects.find_inside(collections, context):
+        return store_with(_store_with_classes)
+    has_unknown = objects is not None and objects.has_unknown
+    if collections and not has_unknown and len(encode_json(collections)) <= _MAX_TYPED_BYTES:
+        with suppress(UnnamedClasses):
+            return store_with(_store_with_classes)
+    return store_with(lambda value, _: mark_as_guessed(Stored(encode_json(value))))
+
+
+def _store_with_classes(value: Any, context: Context) -> Stored:
+    context.guesses_classes = False
+    return store(to_java(value, "", context), context)
 
 
 def _store(value: Any, type_ref: str, zone: str) -> Stored:
@@ -163,7 +205,10 @@ def _store(value: Any, type_ref: str, zone: str) -> Stored:
 
 def shape_result(evaluation: Evaluation, shape: str, context: Context) -> Stored:
     """Return the value of a business rule task's result variable. Raises `EvaluationError`."""
-    rows = list_rows(evaluation)
+    return _store_rows(evaluation, partial(_shape_rows, shape, context))
+
+
+def _shape_rows(shape: str, context: Context, rows: list[Row]) -> Stored:
     names = {name for row in rows for name in row}
     if shape.startswith("single") and len(rows) > 1:
         raise EvaluationError(f"The decision gave {len(rows):,} rows, but {shape} takes one. Use resultList.")

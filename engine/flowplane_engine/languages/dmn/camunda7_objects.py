@@ -29,8 +29,10 @@ from flowplane_engine.languages.juel.object_types import (
 )
 from flowplane_engine.languages.juel.own_classes import (
     VARIABLE_NAME,
+    OwnClasses,
     are_declared,
     check_absent,
+    check_declared,
     check_method,
     find_classes,
     find_field,
@@ -54,6 +56,8 @@ _NO_LIST: Final = re.compile(r"\[|\w(?:Queue|Deque)\b|Set\b")
 _NEEDS_CONVERSION: Final = re.compile(
     "|".join([_NO_LIST.pattern, *map(re.escape, (_DATE.name, *VALUE_CLASSES.values()))])
 )
+# A field takes about as long to give to Java as this many steps of an expression.
+_STEPS_PER_FIELD: Final = 10
 # The keys and positions that lead from a variable to one of its parts.
 type _Path = tuple[str | int, ...]
 
@@ -61,20 +65,20 @@ type _Path = tuple[str | int, ...]
 class OwnObject:
     """A `JavaObject` of an application's own class. `read_json` returns the JSON from which FEEL has its context."""
 
-    def __init__(self, read_json: Callable[[], bytes], known: ObjectType, context: Context) -> None:
+    def __init__(self, read_json: Callable[[], bytes], known: ObjectType, classes: OwnClasses) -> None:
         self._read_json = read_json
         self._known = known
-        self._context = context
-        self._classes = find_classes(context.platform)
+        self._classes = classes
 
     def check_absent(self, name: str) -> None:
         """See `JavaObject`."""
         if not is_no_property(self._known, name, self._classes):
-            check_absent(self._known, name, self._classes)
+            advice = f'. If the class has no such property, declare "{name[:100]}": null'
+            check_absent(self._known, name, self._classes, advice)
 
     def check_not_hidden(self, name: str) -> None:
         """See `JavaObject`."""
-        if are_declared(self._classes) and not is_no_property(self._known, name, self._classes):
+        if not is_no_property(self._known, name, self._classes):
             raise EvaluationError(
                 f"in a filter, a getter of {self._known.name[:100]} would hide the variable {name[:100]!r}, and its "
                 f'JSON does not show every getter. If the class has no such getter, add "{name[:100]}": null to its '
@@ -85,12 +89,13 @@ class OwnObject:
         """See `JavaObject`."""
         check_method(self._known, "equals", self._classes)
 
-    def read_field(self, name: str) -> Any:
+    def read_field(self, name: str, context: Context) -> Any:
         """See `JavaObject`. The context notes a guess, unless the field has a type of its own that tells it."""
-        was_guessed = self._context.guesses_classes
-        field = read_field(self._for_juel, self._known, name, self._context)
+        context.spend(_STEPS_PER_FIELD)
+        was_guessed = context.guesses_classes
+        field = read_field(self._for_juel, self._known, name, context)
         needs_mark = not is_evident(field) and not has_guesses(getattr(field, "stored_type", ""))
-        self._context.guesses_classes = was_guessed or (self._context.guesses_classes and needs_mark)
+        context.guesses_classes = was_guessed or (context.guesses_classes and needs_mark)
         return field
 
     @cached_property
@@ -104,15 +109,35 @@ def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool
     With `has_opaque`, an object for which Camunda 7's FEEL has no type is `OPAQUE`.
     """
     known = _DATE if stored.type == "Date" else read_object_type(stored.type)
-    if known is _DATE or known.has_own_class or _NEEDS_CONVERSION.search(stored.type):
+    has_declared = known.has_own_class and are_declared(find_classes(context.platform))
+    if known.has_own_class and not has_declared:
+        context.expect_objects().has_unknown = True
+    if known is _DATE or has_declared or _NEEDS_CONVERSION.search(stored.type):
         json = complete(stored, context).json
         return _Reader(json, zone, context, has_opaque).convert(decode_json(json), known, ())
     return decode_json(stored.json)
 
 
+class _Source:
+    """A variable's JSON. FEEL's own values do not tell the Double 1.0 from the Integer 1."""
+
+    def __init__(self, json: bytes) -> None:
+        self._json = json
+
+    def read_part(self, path: _Path) -> bytes:
+        part = self._with_digits
+        for step in path:
+            part = part[step]
+        return msgspec.json.encode(part)
+
+    @cached_property
+    def _with_digits(self) -> Any:
+        return decode_losslessly(self._json)
+
+
 class _Reader:
     def __init__(self, json: bytes, zone: str, context: Context, has_opaque: bool) -> None:
-        self._json = json
+        self._source = _Source(json)
         self._zone = zone
         self._context = context
         self._has_opaque = has_opaque
@@ -133,8 +158,12 @@ class _Reader:
             return [self.convert(item, known.find_item(index), (*path, index)) for index, item in enumerate(value)]
         if type(value) is dict and names_items:
             entries = {key: self._convert_entry(item, known, key, path) for key, item in value.items()}
-            if known.is_own_class:
-                self._context.add_object(entries, OwnObject(partial(self._read_json, path), known, self._context))
+            if known.is_own_class and are_declared(self._classes):
+                self._context.spend(1 + len(value))
+                # FEEL can use an object as a whole, so it needs all of its fields.
+                check_declared(value, known, self._classes)
+                own = OwnObject(partial(self._source.read_part, path), known, self._classes)
+                self._context.expect_objects().add(entries, own)
             return entries
         return value
 
@@ -146,17 +175,6 @@ class _Reader:
         if owner.is_own_class and field.name == _DATE.name and type(found) in (str, int):
             raise refuse_field(owner, name, field)
         return found
-
-    def _read_json(self, path: _Path) -> bytes:
-        """FEEL's own values do not tell the Double 1.0 from the Integer 1."""
-        part = self._with_digits
-        for step in path:
-            part = part[step]
-        return msgspec.json.encode(part)
-
-    @cached_property
-    def _with_digits(self) -> Any:
-        return decode_losslessly(self._json)
 
 
 def _convert_single(value: Any, kind: str) -> Any:

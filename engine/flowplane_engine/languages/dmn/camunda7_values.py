@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine.languages.dmn.camunda7_dates import write_date
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.feel import Context, decode_json, encode_json, type_name
+from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.moments import read_iso
 from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
@@ -19,10 +20,11 @@ if TYPE_CHECKING:
 
 def read_variables(
     variables: bytes, typed: Mapping[str, Stored], zone: str, context: Context, *, has_opaque: bool
-) -> dict[str, Any]:
+) -> LazyVariables:
     """Return the variables as FEEL in a decision sees them. `typed` is the result of `select_typed`."""
-    values: dict[str, Any] = decode_json(variables)
-    return values | {name: read_stored(it, zone, context, has_opaque=has_opaque) for name, it in typed.items()}
+    untyped = {name: value for name, value in decode_json(variables).items() if name not in typed}
+    # An object needs its declarations only if the decision reads it.
+    return LazyVariables(untyped, typed, lambda _, stored: read_stored(stored, zone, context, has_opaque=has_opaque))
 
 
 def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored]:
@@ -61,5 +63,4 @@ def _unpack_entry(entries: dict[str, Any], key: str, type_ref: str, context: Con
     owner = context.objects.find_owner(entries, key) if context.objects is not None else None
     if owner is None:
         return _unpack(entries[key], type_ref, context)
-    context.spend(1)
-    return owner.read_field(key)
+    return owner.read_field(key, context)

@@ -22,11 +22,10 @@ _MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
 _WITHOUT_OFFSET: Final = re.compile(r'|null|"[0-9-]+T[0-9:.]+"')
 _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*\(|@"[0-9-]+T')
 _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
-_PROPERTY: Final = re.compile(r"(?<=[\w\]])\.([^\W\d]\w*)\b(?![.\[])")
 _MAKES_DATE: Final = re.compile(r'\b(?:date and time|date|now|today|duration)\s*\(|@"')
-_PART_OF_DATE: Final = re.compile(r"\.(?:year|month|day|weekday|hour|minute)\b")
 # A property, or a filter that may name one.
-_READS_PART: Final = re.compile(r"[\w\])](?:\.|\[\s*+)[^\W\d]|\bget value\b")
+_READS_PART: Final = re.compile(r"[\w\])](?:\.[^\W\d]|\[(?!-?\d++\]))|\bget value\b")
+_WRITES_VALUE: Final = re.compile(r'\bstring\s*+\(\s*+(?![\d"@]|(?:decimal|date|time|duration)\b)')
 _CONTEXT: Final = re.compile(r"(?<![$#])\{")
 # The `in` of a loop follows `for`, `some` or `every`.
 _LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")
@@ -62,13 +61,10 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     code = " ".join(formulas)
     if _GETS_ENTRIES.search(code):
         yield Decisions.ORDER_OF_ENTRIES.describe()
-    has_dates = _MAKES_DATE.search(code) or any(it.type_ref == "date" for it in columns)
-    without_date_parts = _PART_OF_DATE.sub("", code)
-    if _READS_PART.search(without_date_parts):
+    if _WRITES_VALUE.search(code):
+        yield Decisions.STRING_OF_DOUBLE.describe()
+    if _READS_PART.search(code):
         yield Expressions.UNDECLARED_CLASSES.describe()
-    if has_dates or _PART_OF_DATE.search(code):
-        for name in dict.fromkeys(_PROPERTY.findall(without_date_parts)):
-            yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name)))
 
 
 def _gives_time(formula: str) -> bool:

@@ -7,7 +7,7 @@ from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
-from flowplane_engine.languages.dmn.camunda7 import convert, keep_collections, keep_java_values, name_results
+from flowplane_engine.languages.dmn.camunda7 import convert, keep_java_values, name_results
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.results import EvaluatedDecision as EvaluatedDecision
@@ -62,8 +62,6 @@ def evaluate(decision: Decision, context: Context, typed_variables: Mapping[str,
             check_size([found.result, found.inputs, *[values for _, values in found.matches]], context)
             if current.file.is_camunda7 and is_plain:
                 keep_java_values(found, context)
-            if current.file.is_camunda7 and current is decision:
-                keep_collections(found, context)
             if current.file.is_camunda7 and current is not decision:
                 values, suppliers = name_results(found, context)
                 outputs |= values
@@ -75,12 +73,12 @@ def evaluate(decision: Decision, context: Context, typed_variables: Mapping[str,
             check_size([found.inputs, *[values for _, values in found.matches]], context)
             found.before_failure = TableTrace(inputs=found.inputs, matches=found.matches)
         found.result, found.inputs, found.matches = None, [], []
-        return Evaluation(list(evaluated.values()), failure, zone)
+        return Evaluation(list(evaluated.values()), context, failure, zone)
     finally:
         context.variables = given
         context.host = host
         context.clock_zone = ""
-    return Evaluation(list(evaluated.values()), "", zone)
+    return Evaluation(list(evaluated.values()), context, "", zone)
 
 
 def list_in_order(decision: Decision) -> list[Decision]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import Decision, Logic, Rule
+    from flowplane_engine.languages.feel import Context
     from flowplane_engine.languages.juel import Stored
 
 
@@ -22,23 +23,24 @@ class TableTrace:
 class EvaluatedDecision(TableTrace):
     """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`.
 
-    `java_values` has the results of the formulas without a declared type whose JSON does not tell their classes.
+    `java_values` has the results of the JUEL formulas without a declared type, which keep their classes.
     """
 
     decision: Decision
     result: Any = None
     before_failure: TableTrace | None = None
-    java_values: dict[Logic, Stored] = field(default_factory=dict)
+    java_values: dict[Logic, Stored] | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Evaluation:
     """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed.
 
-    Their dates without an offset are in `zone`.
+    Their dates without an offset are in `zone`. `context` knows the Java objects in their results.
     """
 
     decisions: list[EvaluatedDecision]
+    context: Context
     failure: str = ""
     zone: str = ""
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL, convert
+from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL, add_doubles, convert, read_aggregated
 from flowplane_engine.languages.dmn.camunda7_cells import JuelCondition
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost, supply
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Input, Rule, Table
@@ -81,6 +82,10 @@ def _combine(table: Table, found: TableTrace, context: Context) -> Any:
     if table.aggregation is not Aggregation.NONE:
         # An empty cell adds nothing, and must not make the sum null.
         values = [it for it in results if it is not None]
+        if values and found.matches[0][0].is_camunda7:
+            values = read_aggregated(values)
+            if table.aggregation is Aggregation.SUM and all(type(it) is Decimal for it in values):
+                return add_doubles(values)
         return _calculate(_AGGREGATES[table.aggregation], values, context) if values else None
     if table.hit_policy in (HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER, HitPolicy.COLLECT):
         return results

@@ -127,12 +127,9 @@ class Compiler:
 
         is_in_filter = any("item" in names for names in self._defined)
 
-        # Who defines a name in the expression itself means that, and no property of a filter's item.
-        may_be_property = is_in_filter and not any(name in names for names in self._defined if names is not self._given)
-
         def find_variable(frame: Frame) -> Any:
             value = _look_up(frame, name)
-            if may_be_property and frame.context.objects is not None:
+            if is_in_filter and frame.context.objects is not None:
                 _check_items(frame, name, is_variable=value is not _NOTHING)
             if value is not _NOTHING:
                 return value

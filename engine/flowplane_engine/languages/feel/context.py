@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from flowplane_engine.languages.feel.errors import EvaluationError
-from flowplane_engine.languages.feel.java_objects import JavaObject, JavaObjects
+from flowplane_engine.languages.feel.java_objects import JavaObjects
 
 _MAX_NOTES = 10
 _STEPS = 1_000_000
@@ -102,11 +102,11 @@ class Context:
         if self.size < 0:
             raise EvaluationError("the expression produces too much data")
 
-    def add_object(self, value: dict[str, Any], java_object: JavaObject) -> None:
-        """Note that a context stands for an object of a Java application."""
+    def expect_objects(self) -> JavaObjects:
+        """Return `objects`, which most expressions never need."""
         if self.objects is None:
             self.objects = JavaObjects()
-        self.objects.add(value, java_object)
+        return self.objects
 
     def check_absent(self, value: Any, name: str) -> None:
         """Raise `EvaluationError` if a value lacks an entry that might not be null in Java."""
@@ -115,7 +115,7 @@ class Context:
 
     def check_search(self, value: Any) -> None:
         """Raise `EvaluationError` if Java would search for a value with a method of its own."""
-        if self.objects is not None and (java_object := self.objects.find(value)):
+        if self.objects is not None and (java_object := self.objects.find_inside(value, self)):
             java_object.check_search()
 
     def null(self, reason: str) -> Any:

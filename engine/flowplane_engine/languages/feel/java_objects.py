@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from flowplane_engine.languages.feel.context import Context
+
+_ENTRY_SIZE: Final = 50
 
 
 class JavaObject(Protocol):
@@ -20,14 +22,19 @@ class JavaObject(Protocol):
     def check_search(self) -> None:
         """Check that the object can be searched for in a list."""
 
-    def read_field(self, name: str) -> Any:
+    def read_field(self, name: str, context: Context) -> Any:
         """Return an entry as Java has it."""
 
 
 class JavaObjects:
-    """Finds contexts by their ids. Each is kept, so that no other can get its id."""
+    """Finds contexts by their ids. Each is kept, so that no other can get its id.
+
+    Attributes:
+        has_unknown: Whether there are objects that it cannot find, because nobody has declared their classes.
+    """
 
     def __init__(self) -> None:
+        self.has_unknown = False
         self._objects: dict[int, tuple[dict[str, Any], JavaObject]] = {}
         self._copies: dict[int, tuple[dict[str, Any], dict[str, JavaObject]]] = {}
 
@@ -35,11 +42,13 @@ class JavaObjects:
         """Note the object for which a context stands."""
         self._objects[id(entries)] = entries, java_object
 
-    def add_copy(self, merged: dict[str, Any], sources: Iterable[dict[str, Any]]) -> None:
+    def add_copy(self, merged: dict[str, Any], sources: list[dict[str, Any]], context: Context) -> None:
         """Note which entries of a merged context are fields of objects. Such a context has no methods."""
+        if not any(map(self._has_fields, sources)):
+            return
+        context.spend(len(merged), _ENTRY_SIZE * len(merged))
         owners = {key: self.find_owner(source, key) for source in sources for key in source}
-        if fields := {key: owner for key, owner in owners.items() if owner is not None}:
-            self._copies[id(merged)] = merged, fields
+        self._copies[id(merged)] = merged, {key: owner for key, owner in owners.items() if owner is not None}
 
     def find(self, value: Any) -> JavaObject | None:
         """Return the object for which a value stands."""
@@ -50,3 +59,19 @@ class JavaObjects:
         """Return the object whose field an entry is."""
         copy = self._copies.get(id(entries))
         return copy[1].get(key) if copy else self.find(entries)
+
+    def find_inside(self, value: Any, context: Context) -> JavaObject | None:
+        """Return an object whose fields are in a value, at any depth."""
+        waiting = [value] if self._objects else []
+        for part in waiting:
+            if type(part) is dict:
+                if owner := next(filter(None, (self.find_owner(part, key) for key in part)), self.find(part)):
+                    return owner
+                waiting += part.values()
+            elif type(part) is list:
+                waiting += part
+            context.spend(1)
+        return None
+
+    def _has_fields(self, entries: dict[str, Any]) -> bool:
+        return id(entries) in self._objects or id(entries) in self._copies

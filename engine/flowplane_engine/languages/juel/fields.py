@@ -8,6 +8,7 @@ from flowplane_engine.languages.juel.coercion import spend_on_texts
 from flowplane_engine.languages.juel.object_types import CLASSES
 from flowplane_engine.languages.juel.own_classes import (
     check_absent,
+    check_declared,
     find_classes,
     find_field,
     is_evident,
@@ -32,6 +33,8 @@ def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) 
         check_absent(known, name, classes)
     value = owner.get(name)
     field = find_field(known, name, classes)
+    if field is None:
+        check_declared({name: value}, known, classes)
     context.guesses_classes = not is_evident(value) if field is None else not is_exact(field)
     if field is None or value is None or name in known.members:
         return value

@@ -1,7 +1,7 @@
 """The fields of an application's own classes, which its team declares in a cluster variable.
 
 The engine cannot load such a class, and its JSON does not tell a Long from an Integer, or a Date from a number.
-`juel.guesses` has the rules for the fields that nobody has declared.
+`juel.guesses` has the rules for a cluster without that variable, and for a field that is declared as `Object`.
 """
 
 from __future__ import annotations
@@ -111,12 +111,27 @@ def is_no_property(owner: ObjectType, name: str, classes: OwnClasses) -> bool:
     return _find_fields(owner, classes).get(name, "") is None
 
 
-def check_absent(owner: ObjectType, name: str, classes: OwnClasses) -> None:
+def check_absent(owner: ObjectType, name: str, classes: OwnClasses, advice: str = "") -> None:
     """Raise `EvaluationError` for a property that an object lacks, unless the cluster declares nothing."""
     if are_declared(classes):
         raise EvaluationError(
-            f"the JSON of {owner.name[:100]} has no {name[:100]!r}. Use the name that the JSON has. If the application "
-            f'leaves the field out, declare it in {VARIABLE_NAME} with its initial value, as in "Date = null"'
+            f"the JSON of {owner.name[:100]} has no {name[:100]!r}. If a getter computes it, change the model. If it "
+            f'is a field that the JSON leaves out, declare its initial value in {VARIABLE_NAME}, as in "Date = null"'
+            f"{advice}"
+        )
+
+
+def list_undeclared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses) -> list[str]:
+    """Return those of an object's fields that need a declaration, and have none."""
+    return [name for name, value in fields.items() if not is_evident(value) and not find_field(owner, name, classes)]
+
+
+def check_declared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses) -> None:
+    """Raise `EvaluationError` if one of these fields needs a declaration, unless the cluster declares nothing."""
+    if are_declared(classes) and (names := list_undeclared(fields, owner, classes)):
+        raise EvaluationError(
+            f"JSON does not tell the Java type of a field, so declare these of {owner.name[:100]} in the cluster "
+            f"variable {VARIABLE_NAME}: {', '.join(names)[:600]}"
         )
 
 

@@ -203,13 +203,9 @@ EXAMPLES = {
         script("const { overdue } = order"),
         decisions(literal("it", "late", "order.overdue")),
         decisions(literal("it", "late", "orders[overdue]")),
-    ],
-    Expressions.UNDECLARED_FIELD: [
-        with_input("Due on ${order.due}"),
         script("order.getDue()"),
-        with_input("${order.items[0].price * 3}"),
-        decisions(literal("it", "late", "order.due < now()")),
-        decisions(literal("it", "year", "order.due.year")),
+        decisions(literal("it", "open", 'orders["open" = state]')),
+        decisions(literal("it", "year", "order.year")),
     ],
     Expressions.CHARACTER_NUMBER: [with_input("${'a/b'.lastIndexOf(47)}")],
     Expressions.JAVA_PATTERN: [with_input(r"${'a'.matches('\\p{javaLowerCase}')}")],
@@ -235,6 +231,7 @@ EXAMPLES = {
         decisions(literal("it", "known", "{id: 7} in items")),
         decisions(literal("it", "known", "list contains(items, {id: 7})")),
     ],
+    Decisions.STRING_OF_DOUBLE: [decisions(literal("it", "text", "string(amount * 3)"))],
     Decisions.ORDER_OF_ENTRIES: [decisions(literal("it", "first", "get entries(limits)[1]"))],
     Decisions.WORD_CHARACTERS: [decisions(literal("it", "valid", r'matches(name, "^\\w+$")'))],
 }

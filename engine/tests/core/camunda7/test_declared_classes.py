@@ -87,15 +87,21 @@ def evaluate(expression, fields, value, class_name=ORDER):
 @pytest.mark.parametrize(
     ("expression", "field_type", "expected"),
     [
-        ("longs.contains(order.other)", "int", True),
         ("longs.contains(order.id)", "int", False),
         ("longs.contains(order.id)", "Object", True),
         ("order.id", "long", (7, "Long")),
-        ("order.other", "long", (7, "Integer?")),
+        ("order.id", "Object", (7, "Integer?")),
     ],
 )
 def test_each_field_is_declared_or_guessed_by_itself(expression, field_type, expected):
     assert evaluate(expression, {"id": field_type}, {"id": 7, "other": 7}) == expected
+
+
+@pytest.mark.parametrize("value", [7, "2030-01-01", [], {}])
+def test_a_field_that_needs_a_declaration_gives_an_incident_without_one(value):
+    message = evaluate("order.other", {}, {"other": value})
+
+    assert "declare these of com.shop.Order in the cluster variable JAVA_CLASSES: other" in message
 
 
 def test_the_size_of_a_list_of_objects_is_no_guess():
@@ -174,16 +180,6 @@ def test_the_order_of_an_enum_gives_an_incident():
     assert evaluate("order.state > order.next", dict.fromkeys(order, "String"), order) is True
 
 
-@pytest.mark.parametrize(("classes", "count"), [({}, 0), ({ORDER: {"due": "Date"}}, 0), ({ORDER: {"id": "long"}}, 1)])
-def test_the_warning_ends_with_the_declaration_of_its_field(classes, count):
-    scenario = Camunda7(line())
-    declare(scenario, classes)
-
-    (deployed,) = scenario.deploy(line(external("work", parameters({"text": "Due on ${order.due}"}))))
-
-    assert [it.code for it in deployed.warnings].count("UNDECLARED_FIELD") == count
-
-
 @pytest.mark.parametrize(("classes", "count"), [(None, 1), ({}, 0), ({ORDER: {}}, 0)])
 def test_a_property_gets_a_warning_and_is_null_until_the_cluster_has_the_variable(classes, count):
     scenario = Camunda7(line())
@@ -199,28 +195,58 @@ def test_a_property_gets_a_warning_and_is_null_until_the_cluster_has_the_variabl
     assert len(scenario.incidents()) == 1 - count
 
 
-def decide(formula, expression, variables):
-    task = node(
-        "businessRuleTask", "decide", c_decisionRef="it", c_resultVariable="it", c_mapDecisionResult="singleEntry"
-    )
+def decide(decision, expression, variables, classes=None, shape="singleEntry"):
+    """Return what an expression makes of the result `it`, or the message of an incident."""
+    task = node("businessRuleTask", "decide", c_decisionRef="it", c_resultVariable="it", c_mapDecisionResult=shape)
     process = line(task, external("work", parameters({"value": f"${{{expression}}}"})))
-    scenario = Camunda7(process, decisions(literal("it", "result", formula)))
-    declare(scenario, {ORDER: {"part": f"{ORDER} = null"}})
+    scenario = Camunda7(process, decisions(literal("it", "result", decision)))
+    if classes is not None:
+        declare(scenario, classes)
     scenario.start(variables | {"longs": ([7], "Object:java.util.List<java.lang.Long>")})
+    for incident in scenario.incidents():
+        return incident.message
     (job,) = scenario.all_jobs()
     return scenario.job_variables(job)["value"]
 
 
-def test_an_undeclared_field_in_a_decisions_result_is_still_guessed():
-    order = ({"id": 7, "part": {}}, f"Object:{ORDER}")
-
-    assert decide("order", "longs.contains(it.id)", {"order": order}) is True
+SEVEN = {"order": ({"id": 7, "due": "2030-01-01", "name": "Ada"}, f"Object:{ORDER}")}
+DECLARED = {ORDER: {"id": "long", "due": "LocalDate"}}
 
 
-def test_a_result_with_more_longs_than_a_type_can_name_is_guessed():
-    limits = {f"limit{number}": 7 for number in range(200)} | {"name": "Ada"}
+def test_a_decision_names_all_fields_of_its_object_that_need_a_declaration():
+    assert decide("order.name", "it", SEVEN, {}).endswith("JAVA_CLASSES: id, due")
 
-    assert decide("limits", "longs.contains(it.limit199)", {"limits": limits}) is True
+
+@pytest.mark.parametrize("classes", [None, {ORDER: {"id": "Object", "due": "String"}}])
+def test_a_guessed_field_in_a_decisions_result_is_still_guessed(classes):
+    assert decide("order", "longs.contains(it.id) and it.id.equals(longs.size() * 7)", SEVEN, classes) is True
+
+
+@pytest.mark.parametrize("classes", [None, DECLARED], ids=["undeclared", "declared"])
+@pytest.mark.parametrize("count", [35, 36, 37, 38, 200, 60_000])
+def test_a_result_with_more_longs_than_a_type_can_name_is_guessed(count, classes):
+    limits = {f"limit{number}": 7 for number in range(count)} | {"name": "Ada"}
+    formula = "if order.id = 7 then limits else null"
+
+    found = decide(formula, "longs.contains(it[0].result.limit9)", SEVEN | {"limits": limits}, classes, "resultList")
+
+    assert found is True
+
+
+@pytest.mark.parametrize("formula", ["{overdue: [order][overdue]}", "for overdue in [false] return [order][overdue]"])
+def test_a_name_that_the_expression_defines_may_be_a_getter_in_a_filter(formula):
+    assert '"overdue": null' in decide(formula, "it", SEVEN, DECLARED)
+
+
+def test_a_search_for_a_list_of_objects_gives_an_incident():
+    assert "calls equals()" in decide("list contains([[order]], [order])", "it", SEVEN, DECLARED)
+
+
+def test_the_copies_of_an_object_count_towards_the_limits_of_an_expression():
+    order = dict.fromkeys(map(str, range(200)), True), f"Object:{ORDER}"
+    formula = 'every i in 1..20000 satisfies context put(order, "n", i).n > 0'
+
+    assert "too much data" in decide(formula, "it", {"order": order}, {})
 
 
 def stage(following, class_name, value, classes=None):

@@ -145,7 +145,7 @@ def decide(api, name, decision, *required, shown="result", variables=WITH_INVOIC
         "invoice.parts[2].state = null",
         "count(invoices[id = seven]) = 1",
         "invoice.seven = null",
-        "(for wanted in [7] return count(invoices[id = wanted])) = [1]",
+        'string(decimal(invoice.parts[1].rate + 2, 2)) = "2.00"',
         'context put(invoice, "note", 1).partCount = null',
         "context merge(invoice, {note: 1}).partCount = null",
         'not(list contains(get entries(invoice).key, "partCount"))',
@@ -237,6 +237,26 @@ def test_a_result_of_feel_has_the_same_classes_inside(api, name, formula, expres
         names = decide(api, name, literal(name, "result", formula), shown=expression, variables=variables)
 
     assert names == [f"is {expected}"]
+
+
+@pytest.mark.parametrize(
+    ("aggregation", "type_ref", "outputs", "expected"),
+    [
+        ("SUM", "", ["0.1", "0.2"], "0.30000000000000004"),
+        ("SUM", "double", ["0.1", "0.2"], "0.30000000000000004"),
+        ("SUM", "", ["1.5", "2.5"], "4.0"),
+        ("SUM", "", ['"1"', '"2"'], "3"),
+        ("MAX", "", ["19.99", "100"], "100.0"),
+        ("MAX", "", ['"9"', '"10"'], "10"),
+        ("MIN", "", ["19.99", "10"], "10.0"),
+        ("MIN", "", ["20", "10"], "10"),
+    ],
+)
+def test_an_aggregation_computes_with_doubles_if_it_has_a_fraction(api, name, aggregation, type_ref, outputs, expected):
+    rules = [("-", output) for output in outputs]
+    decision = table(name, "1", {"result": type_ref}, rules, hitPolicy="COLLECT", aggregation=aggregation)
+
+    assert decide(api, name, decision) == [f"is {expected}"]
 
 
 def test_an_object_inside_a_result_keeps_its_class(api, ours, name):

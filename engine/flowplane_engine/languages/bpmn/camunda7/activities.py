@@ -21,9 +21,9 @@ from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
 from flowplane_engine.languages.bpmn.camunda7.script_needs import (
     LANGUAGES,
+    is_accessor,
     list_changed,
     list_needs,
-    name_property,
     reads_property,
     removes_variable,
 )
@@ -167,13 +167,10 @@ class ActivityReader:
             self._source.warnings.add(self._xml, *Scripts.REMOVED_VARIABLE.describe())
         if changed := list_changed(script):
             self._source.warnings.add(self._xml, *Scripts.CHANGE_IN_PLACE.describe(name=repr(shorten(changed[0]))))
-        if reads_property(script):
-            self._source.warnings.add(self._xml, *Expressions.UNDECLARED_CLASSES.describe())
         needs = list_needs(script)
-        if all(map(name_property, needs)):
-            for name in dict.fromkeys(map(name_property, needs)):
-                self._source.warnings.add(self._xml, *Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name))))
-        else:
+        if reads_property(script) or any(map(is_accessor, needs)):
+            self._source.warnings.add(self._xml, *Expressions.UNDECLARED_CLASSES.describe())
+        if not all(map(is_accessor, needs)):
             text = f"has a script that uses {shorten(', '.join(needs), 230)}, which the example worker lacks"
             self._source.warnings.add(
                 self._xml, WarningCode.MISSING_IN_WORKER, f"{text}: change the script or the worker"

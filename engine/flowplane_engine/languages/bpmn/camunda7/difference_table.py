@@ -342,29 +342,20 @@ class Expressions(Difference):
     )
     OWN_CLASSES = Unwarned(
         "An Object of your own class has no methods.",
-        "Its properties are those of its JSON and its declared initial values, and an enum in it is the text of its "
-        "name, also for a worker. Whatever needs another getter, `equals` or `toString` gives an incident.",
-        reason="it depends on the values of variables, and the incident shows it",
+        "Its properties are those of its JSON and its declared initial values. Reading any other gives an incident, "
+        "and so does a call of the object's `equals` or `toString`. An enum in it is the text of its name, also for "
+        "a worker, and so equals that text.",
+        reason=_DEPENDS_ON_VALUES,
     )
     UNDECLARED_CLASSES = Warned(
         "Until you [set `JAVA_CLASSES`](../build/camunda7-classes.md), an Object of your own class is a map.",
-        "A property that its JSON lacks is null, its text is that of a map, and it equals a map with the same entries.",
+        "Each field is what its JSON suggests, so a Date is a text or a number, and a BigDecimal computes as a Double. "
+        "A property that the JSON lacks is null. The object has the text of a map, and equals one with its entries.",
         place="the first element of a process, or decision of a file, that reads a property, "
         "until you set that cluster variable",
-        warning="reads a property, which is null if the JSON of your own Java class lacks it. Declare your classes in "
-        "the cluster variable JAVA_CLASSES, or set it to an empty object if you have none",
+        warning="reads a property. If that belongs to your own Java class, it may have another value than in Camunda "
+        "7. Declare your classes in the cluster variable JAVA_CLASSES, or set it to an empty object if you have none",
         code=WarningCode.UNDECLARED_CLASSES,
-    )
-    UNDECLARED_FIELD = Warned(
-        "A field of your own class is what its JSON suggests,",
-        "until you [declare it](../build/camunda7-classes.md). So a Date is a text or a number, and a BigDecimal "
-        "computes as a Double.",
-        place="an element that computes with a property or writes it into a text, a script that calls a getter, "
-        "and a decision that has dates and "
-        "reads a property, until a class has a field of that name",
-        warning="uses the property {name}. If that is a field of your own Java class, declare its type in the cluster "
-        "variable JAVA_CLASSES, because JSON does not tell a Date or a BigDecimal",
-        code=WarningCode.UNDECLARED_FIELD,
     )
     INNER_COLLECTIONS = Unwarned(
         "A list or map from inside another value is stored as an `ArrayList` or a `LinkedHashMap`,",
@@ -445,6 +436,20 @@ class Decisions(Difference):
         warning="calls get entries(), whose order differs in Camunda 7 for more than four entries: "
         "sort the entries if their order matters",
     )
+    MANY_LONGS = Unwarned(
+        "The whole numbers inside a large list or context of a result have "
+        "[guessed classes](../build/camunda7-classes.md#guessed-classes).",
+        "That is a result of more than 100 kB, or with more than about 35 of them among other values. JUEL compares "
+        "them as Longs or Integers, as the other value needs, and a worker gets Integers where they fit.",
+        reason=_DEPENDS_ON_VALUES,
+    )
+    STRING_OF_DOUBLE = Warned(
+        "`string()` writes a Double without needless zeros and without an exponent,",
+        "such as `2` and `12345678`. Camunda 7 writes `2.0` and `1.2345678E+7`.",
+        place="a decision that calls `string()` with anything but a literal",
+        warning="calls string(), which writes the Double 2.0 as 2, unlike in Camunda 7: "
+        "write string(decimal(amount, 2)) for a Double, which is the same in both",
+    )
     SINGLE_VALUE = Unwarned(
         "A single value in place of a list counts as a list of one,",
         "so `count(5)` is 1 and not null.",
@@ -483,7 +488,7 @@ class Decisions(Difference):
     )
     LENIENT_RULES = Unwarned(
         "Some decisions work that fail in Camunda 7.",
-        "`PRIORITY`, `OUTPUT ORDER` and cells such as `!= 5` work. `SUM`, `MIN` and `MAX` skip null, and `COUNT` can "
-        "be 0. `modulo(1, 0)` is null, and a `substring` beyond the end is empty.",
+        "`PRIORITY`, `OUTPUT ORDER` and cells such as `!= 5` work. `SUM`, `MIN` and `MAX` skip null, `SUM` does not "
+        "overflow, and `COUNT` can be 0. `modulo(1, 0)` is null, and a `substring` beyond the end is empty.",
         reason=_FAILS_THERE,
     )

@@ -16,7 +16,6 @@ from flowplane_engine.languages.bpmn.graph import Behavior, Condition, EventType
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.events import THROWING
 from flowplane_engine.languages.bpmn.warnings import WarningCode
-from flowplane_engine.languages.juel.own_classes import VARIABLE_NAME
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement
@@ -75,10 +74,7 @@ def _warn_of_beans(draft: Draft) -> None:
             variables.update(field.id for field in settings.fields)
     for name, xml in draft.source.juel_objects.items():
         if name not in variables:
-            text = (
-                f"uses {shorten(name)!r}, which must be a variable. If it is a bean, send its values as a variable. "
-                f"If it is an object of your own class, declare that in the cluster variable {VARIABLE_NAME}"
-            )
+            text = f"uses {shorten(name)!r}, which must be a variable. If it is a bean, send its values as a variable"
             draft.source.warnings.add(xml, WarningCode.POSSIBLE_BEAN, text)
     draft.source.juel_objects.clear()
 

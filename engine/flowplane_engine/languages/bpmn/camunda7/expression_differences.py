@@ -22,7 +22,6 @@ _DATE_TIME_METHOD: Final = re.compile(r"dateTime|(?:plus|minus|with)[A-Z]\w+")
 _LIST_METHODS: Final = ("split", "keySet", "values", "elements", "elementList")
 _PATTERN_METHODS: Final = ("matches", "replaceAll", "replaceFirst", "split")
 _OWNERS: Final = ("execution", "task", "externalTask")
-_ARITHMETIC: Final = ("+", "-", "*", "/", "%")
 _QUOTED: Final = re.compile(r"'[^']*'")
 _NAME_IN_DATE: Final = re.compile(r"MMM|E")
 
@@ -76,10 +75,6 @@ def describe_expressions(expressions: list[JuelExpression]) -> Iterator[Finding]
         for written in _list_written(node):
             if written.kind is Kind.METHOD and written.value in TYPED_GETTERS:
                 yield Expressions.TYPED_VALUE_AS_TEXT.describe(method=written.value)
-        computes = node.kind is Kind.BINARY and node.value in _ARITHMETIC
-        for operand in node.parts if computes else _list_written(node):
-            if name := _name_field(operand):
-                yield Expressions.UNDECLARED_FIELD.describe(name=repr(shorten(name)))
         if node.kind is not Kind.METHOD or len(node.parts) == 1 or node.parts[1].kind is not Kind.LITERAL:
             continue
         argument = node.parts[1].value
@@ -159,10 +154,3 @@ def _reads_property(node: Node) -> bool:
     if node.kind is not Kind.PROPERTY or any(_is_name(_find_root(node), it) for it in _OWNERS):
         return False
     return node.parts[1].kind is not Kind.LITERAL or isinstance(node.parts[1].value, str)
-
-
-def _name_field(node: Node) -> str:
-    """Return the name of a property that a node reads from a variable or from a part of one, or ""."""
-    if _reads_property(node) and _find_root(node).kind is Kind.NAME and node.parts[1].kind is Kind.LITERAL:
-        return str(node.parts[1].value)
-    return ""

@@ -78,7 +78,7 @@ _CALL: Final = re.compile(rf"(\.\s*+)?({_NAME})\s*+\(")
 # A function, a class, a variable or a property that the script defines.
 _DEFINITION: Final = re.compile(rf"\b(?:function|class|var|let|const)\s++({_NAME})|({_NAME})\s*+(?:=(?!=)|:)")
 _PARAMETERS: Final = re.compile(rf"({_NAME})?\s*+\(([\w$\s,]*+)\)\s*+(?:\{{|=>)")
-_ACCESSOR: Final = re.compile(r"(?:get|is|set)([A-Z])(\w*)\(\)")
+_ACCESSOR: Final = re.compile(r"(?:get|is|set)[A-Z]\w*\(\)")
 # The arguments of a call, which may have calls with calls inside.
 _ARGUMENTS: Final = re.compile(r"\((?:[^()]|\((?:[^()]|\([^()]*+\))*+\))*+\)")
 _INDEX: Final = r"\[(?:[^\[\]]|\[[^\[\]]*+\])*+\]"
@@ -140,10 +140,9 @@ def reads_property(script: str) -> bool:
     return _PROPERTY.search(code) is not None
 
 
-def name_property(need: str) -> str:
-    """Return the property of a need that may be a getter or a setter of an application's class, or ""."""
-    found = _ACCESSOR.fullmatch(need)
-    return found[1].lower() + found[2] if found else ""
+def is_accessor(need: str) -> bool:
+    """Return whether a need may be a getter or a setter of an application's class."""
+    return _ACCESSOR.fullmatch(need) is not None
 
 
 def removes_variable(script: str) -> bool:

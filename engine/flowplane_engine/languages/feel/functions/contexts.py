@@ -70,5 +70,5 @@ def merge(context: Context, contexts: list[dict[str, Any]]) -> dict[str, Any]:
     """Join contexts; of the same key, the last value counts."""
     merged = {key: value for entries in contexts for key, value in entries.items()}
     if context.objects is not None:
-        context.objects.add_copy(merged, contexts)
+        context.objects.add_copy(merged, contexts, context)
     return merged

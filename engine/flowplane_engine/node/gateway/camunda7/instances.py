@@ -12,6 +12,7 @@ from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
+from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.gateway.calls.camunda7 import NO_CONTENT, evaluate_camunda7, run_camunda7, start_camunda7
 from flowplane_engine.node.gateway.calls.pending_changes import reply_after_listeners, wait_for_listeners
@@ -251,7 +252,10 @@ def _describe_evaluation(evaluated: tuple[Decision, Evaluation, int]) -> Found:
     _, evaluation, _ = evaluated
     if evaluation.failure:
         raise Refused(evaluation.failure, RpcStatus.INTERNAL)
-    rows = [{name: write_output(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
+    try:
+        rows = [{name: write_output(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
+    except EvaluationError as error:
+        raise Refused(f"The decision's result cannot be returned: {error}.", RpcStatus.INTERNAL) from None
     return Found(msgspec.json.encode(rows))
 
 
