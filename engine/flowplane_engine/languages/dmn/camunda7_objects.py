@@ -90,7 +90,7 @@ class OwnObject:
         check_method(self._known, "equals", self._classes)
 
     def read_field(self, name: str, context: Context) -> Any:
-        """See `JavaObject`. The context notes a guess, unless the field has a type of its own that tells it."""
+        """Return a field as Java has it. The context notes a guess, unless the field's own type tells of that."""
         context.spend(_STEPS_PER_FIELD)
         was_guessed = context.guesses_classes
         field = read_field(self._for_juel, self._known, name, context)

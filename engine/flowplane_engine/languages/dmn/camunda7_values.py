@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.camunda7_dates import write_date
-from flowplane_engine.languages.dmn.camunda7_objects import read_stored
+from flowplane_engine.languages.dmn.camunda7_objects import OwnObject, read_stored
 from flowplane_engine.languages.feel import Context, decode_json, encode_json, type_name
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import Stored
@@ -61,6 +61,6 @@ def _unpack(value: Any, type_ref: str, context: Context) -> Any:
 def _unpack_entry(entries: dict[str, Any], key: str, type_ref: str, context: Context) -> Any:
     """Camunda 7 turns an application's object into a map of its fields, and leaves each field as Java has it."""
     owner = context.objects.find_owner(entries, key) if context.objects is not None else None
-    if owner is None:
+    if not isinstance(owner, OwnObject):
         return _unpack(entries[key], type_ref, context)
     return owner.read_field(key, context)

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Protocol
-
-if TYPE_CHECKING:
-    from flowplane_engine.languages.feel.context import Context
+from typing import Any, Final, Protocol
 
 _ENTRY_SIZE: Final = 50
+
+
+class Budget(Protocol):
+    """What a `Context` has for counting work."""
+
+    def spend(self, steps: int, size: int = 0) -> None:
+        """Count work before it is done."""
 
 
 class JavaObject(Protocol):
@@ -21,9 +25,6 @@ class JavaObject(Protocol):
 
     def check_search(self) -> None:
         """Check that the object can be searched for in a list."""
-
-    def read_field(self, name: str, context: Context) -> Any:
-        """Return an entry as Java has it."""
 
 
 class JavaObjects:
@@ -42,11 +43,11 @@ class JavaObjects:
         """Note the object for which a context stands."""
         self._objects[id(entries)] = entries, java_object
 
-    def add_copy(self, merged: dict[str, Any], sources: list[dict[str, Any]], context: Context) -> None:
+    def add_copy(self, merged: dict[str, Any], sources: list[dict[str, Any]], budget: Budget) -> None:
         """Note which entries of a merged context are fields of objects. Such a context has no methods."""
         if not any(map(self._has_fields, sources)):
             return
-        context.spend(len(merged), _ENTRY_SIZE * len(merged))
+        budget.spend(len(merged), _ENTRY_SIZE * len(merged))
         owners = {key: self.find_owner(source, key) for source in sources for key in source}
         self._copies[id(merged)] = merged, {key: owner for key, owner in owners.items() if owner is not None}
 
@@ -60,7 +61,7 @@ class JavaObjects:
         copy = self._copies.get(id(entries))
         return copy[1].get(key) if copy else self.find(entries)
 
-    def find_inside(self, value: Any, context: Context) -> JavaObject | None:
+    def find_inside(self, value: Any, budget: Budget) -> JavaObject | None:
         """Return an object whose fields are in a value, at any depth."""
         waiting = [value] if self._objects else []
         for part in waiting:
@@ -70,7 +71,7 @@ class JavaObjects:
                 waiting += part.values()
             elif type(part) is list:
                 waiting += part
-            context.spend(1)
+            budget.spend(1)
         return None
 
     def _has_fields(self, entries: dict[str, Any]) -> bool:
