@@ -55,16 +55,18 @@ function convert(part, type, isInScriptValue) {
 }
 
 function addInitialValues(part, type) {
+  const unknown = [];
   for (const [name, { initial, zero }] of type.fields) {
     if (zero && part[`_${name}`] === null) part[`_${name}`] = parse(zero);
     if (Object.hasOwn(part, `_${name}`)) continue;
-    if (!initial) {
-      throw new Unsupported(
-        `The JSON of ${type.name} lacks the field ${name}. Camunda 7 gives such a field its initial value. `
-        + 'Declare that value in the cluster variable JAVA_CLASSES, as in "Date = null" or "int = 0".',
-      );
-    }
-    part[`_${name}`] = parse(initial);
+    if (initial) part[`_${name}`] = parse(initial);
+    else unknown.push(name);
+  }
+  if (unknown.length) {
+    throw new Unsupported(
+      `The JSON of ${type.name} lacks ${unknown.join(", ")}. Camunda 7 gives such a field its initial value. `
+      + 'Declare that value in the cluster variable JAVA_CLASSES, as in "Date = null" or "int = 0".',
+    );
   }
 }
 

@@ -193,6 +193,7 @@ export class ApplicationObject extends JavaObject {
   }
 
   isLacking(name) { return /^((get|is|set)[A-Z]|(equals|hashCode|clone)$)/.test(name); }
+  refuse(action, advice = ApplicationObject.advice) { super.refuse(action, `Its class is ${this.type.name}. ${advice}`); }
   has(name) { return this.table.find(name) !== undefined || super.has(name); }
   equals(other) { return findJava(other) instanceof ApplicationObject && this.refuse("compare", "Compare its properties."); }
   toString() { return realm.isLogging ? this.type.name : super.toString(); }

@@ -356,6 +356,7 @@ def test_a_field_keeps_its_json_when_a_script_changes_another_one(api, due):
     [
         ("invoice.partCount", "has no partCount"),
         ("invoice.getPartCount()", "member getPartCount"),
+        ("invoice.getPartCount()", f"Its class is {own_classes.INVOICE_CLASS}."),
     ],
 )
 def test_a_script_that_reads_a_property_which_only_the_class_has_gets_an_incident(api, script, message):
@@ -369,7 +370,7 @@ def test_a_script_gets_an_incident_for_an_object_that_lacks_a_field_without_an_i
     with own_classes.declaring(api):
         outcome, _ = run(api, "'price' in invoice", {"invoice": own_classes.java(own_classes.INVOICE_CLASS, {"id": 7})})
 
-    assert "lacks the field price" in outcome
+    assert "lacks price." in outcome
 
 
 def test_a_script_that_only_reads_an_initial_value_changes_no_variable(api):

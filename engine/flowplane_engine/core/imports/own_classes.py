@@ -40,13 +40,14 @@ _COMPUTED_NAME: Final = re.compile(r"[\w)\]]\[\s*[^\s\d'\"]")
 def require_declared_fields(scope: ElementInstance, variables: bytes, classes: OwnClasses) -> None:
     """Check the variables of one scope, whose types are attached. Raises `CannotMove`."""
     may_read = cache(partial(_may_read, scope))
+    has_decision = cache(lambda: any(it and it.decision for it in scope.element.process.elements))
     undeclared: defaultdict[str, set[str]] = defaultdict(set)
     absent: defaultdict[str, set[str]] = defaultdict(set)
     for variable, value, owner in _list_objects(variables, classes):
         # Without declarations, a property that the JSON lacks would be null, so each class in use needs one.
         if owner.name not in classes and may_read(variable):
             undeclared.setdefault(owner.name, set())
-        for name in filter(may_read, list_undeclared(value, owner, classes)):
+        for name in filter(may_read, list_undeclared(value, owner, classes, is_whole=has_decision())):
             undeclared[owner.name].add(name[:100])
         for name, initial in list_absent(value, owner, classes).items():
             if not initial and may_read(variable):

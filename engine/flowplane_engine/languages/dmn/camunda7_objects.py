@@ -80,9 +80,9 @@ class OwnObject:
         """See `JavaObject`."""
         if not is_no_property(self._known, name, self._classes):
             raise EvaluationError(
-                f"in a filter, a getter of {self._known.name[:100]} would hide the variable {name[:100]!r}, and its "
-                f'JSON does not show every getter. If the class has no such getter, add "{name[:100]}": null to its '
-                f"fields in the cluster variable {VARIABLE_NAME}"
+                f"in a filter, a property of {self._known.name[:100]} would hide the variable {name[:100]!r}, and its "
+                f"JSON does not show every property. Declare it in the cluster variable {VARIABLE_NAME}: with its "
+                f'initial value if it is a field, or as "{name[:100]}": null if the class has no such property'
             )
 
     def check_search(self) -> None:
@@ -160,8 +160,7 @@ class _Reader:
             entries = {key: self._convert_entry(item, known, key, path) for key, item in value.items()}
             if known.is_own_class and are_declared(self._classes):
                 self._context.spend(1 + len(value))
-                # FEEL can use an object as a whole, so it needs all of its fields.
-                check_declared(value, known, self._classes)
+                check_declared(value, known, self._classes, is_whole=True)
                 own = OwnObject(partial(self._source.read_part, path), known, self._classes)
                 self._context.expect_objects().add(entries, own)
             return entries

@@ -129,7 +129,7 @@ class Compiler:
 
         def find_variable(frame: Frame) -> Any:
             value = _look_up(frame, name)
-            if is_in_filter and frame.context.objects is not None:
+            if is_in_filter and frame.context.objects is not None and name != "item":
                 _check_items(frame, name, is_variable=value is not _NOTHING)
             if value is not _NOTHING:
                 return value

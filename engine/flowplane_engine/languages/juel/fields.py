@@ -34,7 +34,7 @@ def read_field(owner: TypedMap, known: ObjectType, name: str, context: Context) 
     value = owner.get(name)
     field = find_field(known, name, classes)
     if field is None:
-        check_declared({name: value}, known, classes)
+        check_declared({name: value}, known, classes, is_whole=False)
     context.guesses_classes = not is_evident(value) if field is None else not is_exact(field)
     if field is None or value is None or name in known.members:
         return value

@@ -39,9 +39,11 @@ def add_initial_values(value: Any, known: ObjectType, context: Context) -> bool:
             if declaration and declaration.zero:
                 fields[name] = decode_losslessly(declaration.zero)
                 has_changed = True
-        for name, initial in list_absent(fields, owner, classes).items():
-            if initial is None:
-                raise EvaluationError(f"the JSON of {owner.name[:100]} lacks the field {name[:100]!r}. {ADD_INITIAL}")
+        absent = list_absent(fields, owner, classes)
+        if unknown := [name for name, initial in absent.items() if initial is None]:
+            raise EvaluationError(f"the JSON of {owner.name[:100]} lacks {', '.join(unknown)[:250]}. {ADD_INITIAL}")
+        for name, initial in absent.items():
+            assert initial is not None
             context.spend(_STEPS_PER_FIELD, len(name) + len(initial))
             fields[name] = decode_losslessly(initial)
             has_changed = True

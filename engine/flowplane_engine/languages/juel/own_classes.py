@@ -121,17 +121,30 @@ def check_absent(owner: ObjectType, name: str, classes: OwnClasses, advice: str 
         )
 
 
-def list_undeclared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses) -> list[str]:
-    """Return those of an object's fields that need a declaration, and have none."""
-    return [name for name, value in fields.items() if not is_evident(value) and not find_field(owner, name, classes)]
+def list_undeclared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses, *, is_whole: bool) -> list[str]:
+    """Return those of an object's fields that need a declaration, and have none.
+
+    An object that is used as a whole needs all. Only its declaration shows which fields an older JSON lacks.
+    """
+    needed = (name for name, value in fields.items() if is_whole or not is_evident(value))
+    return [name for name in needed if not find_field(owner, name, classes)]
 
 
-def check_declared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses) -> None:
-    """Raise `EvaluationError` if one of these fields needs a declaration, unless the cluster declares nothing."""
-    if are_declared(classes) and (names := list_undeclared(fields, owner, classes)):
+def check_declared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses, *, is_whole: bool) -> None:
+    """Raise `EvaluationError` for what `list_undeclared` finds, unless the cluster declares nothing."""
+    if not are_declared(classes):
+        return
+    names = list_undeclared(fields, owner, classes, is_whole=is_whole)
+    subject = f"{owner.name[:100]} in the cluster variable {VARIABLE_NAME}"
+    if is_whole and (names or owner.name not in classes):
+        found = f" These have no declaration: {', '.join(names)[:600]}" if names else ""
         raise EvaluationError(
-            f"JSON does not tell the Java type of a field, so declare these of {owner.name[:100]} in the cluster "
-            f"variable {VARIABLE_NAME}: {', '.join(names)[:600]}"
+            f"a decision needs all fields of its objects, so declare those of {subject}, "
+            f"with the initial values of any that a JSON may leave out.{found}".removesuffix(".")
+        )
+    if names:
+        raise EvaluationError(
+            f"JSON does not tell the Java type of a field, so declare {names[0][:100]!r} of {subject}"
         )
 
 

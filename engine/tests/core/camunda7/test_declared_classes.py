@@ -49,7 +49,7 @@ def declare(scenario, classes):
         ({ORDER: {"id": f"long = {2**63}"}}, "does not fit"),
         ({ORDER: {"next": f'{ORDER} = "none"'}}, "does not fit"),
         ({ORDER: {"next": f"{ORDER} = {{}}"}}, "has an initial value that contains itself"),
-        ({ORDER: {"part": "com.shop.Part = {}"}, "com.shop.Part": {"id": "long"}}, "Part lacks the field 'id'"),
+        ({ORDER: {"part": "com.shop.Part = {}"}, "com.shop.Part": {"id": "long"}}, "Part lacks id."),
         ({ORDER: {"due": f"Date = {2**63 - 1}"}}, "does not fit"),
         ({ORDER: {"fee": "BigDecimal = 10.00"}}, 'in quotes, or it loses digits: "10.00"'),
         ({ORDER: {"note": f'String = "{"a" * 300}"'}}, "more than 300 characters"),
@@ -101,7 +101,7 @@ def test_each_field_is_declared_or_guessed_by_itself(expression, field_type, exp
 def test_a_field_that_needs_a_declaration_gives_an_incident_without_one(value):
     message = evaluate("order.other", {}, {"other": value})
 
-    assert "declare these of com.shop.Order in the cluster variable JAVA_CLASSES: other" in message
+    assert "declare 'other' of com.shop.Order in the cluster variable JAVA_CLASSES" in message
 
 
 def test_the_size_of_a_list_of_objects_is_no_guess():
@@ -134,7 +134,7 @@ def test_an_undeclared_property_that_the_json_lacks_gives_an_incident():
 def test_an_object_that_lacks_a_field_without_an_initial_value_gives_an_incident(expression, field_type):
     message = evaluate(expression, {"retries": field_type, "part": f"{ORDER} = null"}, {"retries": 1, "part": {}})
 
-    assert "the JSON of com.shop.Order lacks the field 'retries'" in message
+    assert "the JSON of com.shop.Order lacks retries." in message
 
 
 def test_an_object_of_an_undeclared_class_gives_no_null_beside_a_declared_one():
@@ -210,14 +210,24 @@ def decide(decision, expression, variables, classes=None, shape="singleEntry"):
 
 
 SEVEN = {"order": ({"id": 7, "due": "2030-01-01", "name": "Ada"}, f"Object:{ORDER}")}
-DECLARED = {ORDER: {"id": "long", "due": "LocalDate"}}
+DECLARED = {ORDER: {"id": "long", "due": "LocalDate", "name": "String"}}
 
 
 def test_a_decision_names_all_fields_of_its_object_that_need_a_declaration():
-    assert decide("order.name", "it", SEVEN, {}).endswith("JAVA_CLASSES: id, due")
+    assert decide("order.name", "it", SEVEN, {}).endswith("These have no declaration: id, due, name")
 
 
-@pytest.mark.parametrize("classes", [None, {ORDER: {"id": "Object", "due": "String"}}])
+def test_a_decision_needs_the_class_of_an_initial_value():
+    classes = {ORDER: DECLARED[ORDER] | {"address": "com.shop.Address = {}"}}
+
+    assert "declare those of com.shop.Address" in decide("order.address = {}", "it", SEVEN, classes)
+
+
+def test_an_incident_names_all_fields_that_lack_an_initial_value():
+    assert "lacks id, due. Camunda 7" in evaluate("order.id", {"id": "long", "due": "Date"}, {})
+
+
+@pytest.mark.parametrize("classes", [None, {ORDER: {"id": "Object", "due": "String", "name": "String"}}])
 def test_a_guessed_field_in_a_decisions_result_is_still_guessed(classes):
     assert decide("order", "longs.contains(it.id) and it.id.equals(longs.size() * 7)", SEVEN, classes) is True
 
@@ -246,7 +256,7 @@ def test_the_copies_of_an_object_count_towards_the_limits_of_an_expression():
     order = dict.fromkeys(map(str, range(200)), True), f"Object:{ORDER}"
     formula = 'every i in 1..20000 satisfies context put(order, "n", i).n > 0'
 
-    assert "too much data" in decide(formula, "it", {"order": order}, {})
+    assert "too much data" in decide(formula, "it", {"order": order}, {ORDER: dict.fromkeys(order[0], "boolean")})
 
 
 def stage(following, class_name, value, classes=None):
@@ -274,14 +284,15 @@ SCRIPT = node("scriptTask", "bill", tag("script", "order.getDue()"), scriptForma
         (reading("${order[key]}"), ORDER, FIELDS, "due, id of com.shop.Order,"),
         (SCRIPT.replace("order.getDue()", "const { due } = order"), ORDER, FIELDS, "due of com.shop.Order,"),
         (SCRIPT, f"[L{ORDER};", [FIELDS], "due of com.shop.Order,"),
-        (node("businessRuleTask", "bill", c_decisionRef="rules"), ORDER, FIELDS, "due, id of com.shop.Order,"),
+        (node("businessRuleTask", "bill", c_decisionRef="rules"), ORDER, FIELDS, "due, id, isPaid, name, note of"),
     ],
 )
 def test_an_import_names_the_undeclared_fields_that_a_model_may_read(following, class_name, value, named):
     refusal = stage(following, class_name, value).refusal
 
     assert f"may read {named}" in refusal
-    assert stage(following, class_name, value, {ORDER: {"id": "long", "due": "LocalDate"}}).refusal == ""
+    declared = {"id": "long", "due": "LocalDate", "name": "String", "isPaid": "boolean", "note": "String"}
+    assert stage(following, class_name, value, {ORDER: declared}).refusal == ""
 
 
 @pytest.mark.parametrize(

@@ -145,6 +145,7 @@ def decide(api, name, decision, *required, shown="result", variables=WITH_INVOIC
         "invoice.parts[2].state = null",
         "count(invoices[id = seven]) = 1",
         "invoice.seven = null",
+        "count(invoices[item.id = 7]) = 1",
         'string(decimal(invoice.parts[1].rate + 2, 2)) = "2.00"',
         'context put(invoice, "note", 1).partCount = null',
         "context merge(invoice, {note: 1}).partCount = null",
@@ -193,7 +194,7 @@ def test_a_variable_in_a_filter_gives_an_incident_while_a_getter_may_hide_it(api
     names = decide(api, name, decision, variables=WITH_INVOICE | {"partCount": typed("Integer", 5)})
 
     if api is ours:
-        assert 'add "partCount": null to its fields' in read_incident(ours, name)
+        assert 'as "partCount": null if the class has no such property' in read_incident(ours, name)
     else:
         assert names == ["is 1"]
 
@@ -297,7 +298,7 @@ def test_a_decision_gives_an_incident_for_an_object_that_lacks_a_field_without_a
     instance = ours.start(name, variables={"invoices": list_of(INVOICE_CLASS, {"id": 7})})
 
     (incident,) = ours.get("incident", processInstanceId=instance)
-    assert f"the JSON of {INVOICE_CLASS} lacks the field 'price'" in incident["incidentMessage"]
+    assert f"the JSON of {INVOICE_CLASS} lacks price." in incident["incidentMessage"]
 
 
 def test_a_client_evaluates_a_decision_with_a_declared_field(ours, name):

@@ -445,7 +445,7 @@ class Decisions(Difference):
     )
     STRING_OF_DOUBLE = Warned(
         "`string()` writes a Double without needless zeros and without an exponent,",
-        "such as `2` and `12345678`. Camunda 7 writes `2.0` and `1.2345678E+7`.",
+        "such as `2` and `12000000`. Camunda 7 writes `2.0` and `1.2E+7`.",
         place="a decision that calls `string()` with anything but a literal",
         warning="calls string(), which writes the Double 2.0 as 2, unlike in Camunda 7: "
         "write string(decimal(amount, 2)) for a Double, which is the same in both",
