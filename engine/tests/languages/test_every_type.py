@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.languages.dmn.camunda7 import convert
+from flowplane_engine.languages.dmn.camunda7_columns import convert
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text, decode_json, encode_json
 from flowplane_engine.languages.feel.functions import FUNCTIONS
 from flowplane_engine.languages.feel.unary_tests import UnaryTests

@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 from decimal import Decimal
-from functools import partial, reduce
-from math import isfinite
-from operator import add
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from flowplane_engine.languages.dmn.camunda7_dates import read_date, write_date
+from flowplane_engine.languages.dmn.camunda7_columns import COLUMN_TYPES
+from flowplane_engine.languages.dmn.camunda7_dates import write_date
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.dmn.camunda7_values import to_java
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
-from flowplane_engine.languages.feel import Context, EvaluationError, as_text, decode_json, encode_json, type_name
+from flowplane_engine.languages.feel import Context, EvaluationError, encode_json, type_name
 from flowplane_engine.languages.juel import JuelExpression, Stored, store_list, store_map, type_of
-from flowplane_engine.languages.juel.coercion import to_text
-from flowplane_engine.languages.juel.inference import UnnamedClasses
 from flowplane_engine.languages.juel.stored import mark_as_guessed, store
 from flowplane_engine.languages.juel.values import TypedList
 from flowplane_engine.languages.variable_json import join
@@ -32,54 +28,12 @@ if TYPE_CHECKING:
 # The formula of an empty output cell. Camunda 7 leaves it out of its row, unlike a cell that says null.
 EMPTY_CELL: Final = "= null"
 
-_TYPES: Final = ("string", "boolean", "integer", "long", "double", "date")
-_NUMBER: Final = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?([eE][-+]?[0-9]{1,2})?")
 # Finding the classes in more JSON would use up the steps that an expression has.
 _MAX_TYPED_BYTES: Final = 100_000
 _MAP: Final = "Object:java.util.HashMap"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
 
 type Row = dict[str, Stored]
-
-
-def convert(value: Any, type_ref: str, context: Context) -> Any:
-    """Return a value in the type of its column. Raises `EvaluationError`."""
-    if value is None or type_ref not in _TYPES:
-        return value
-    text = as_text(value)
-    if type_ref == "string":
-        # Camunda 7 turns a result of FEEL into a List or a Map, before it writes that as a text.
-        return to_text(to_java(value, "", context), context) if type(value) in (list, dict) else text
-    if type_ref == "boolean" and text.lower() in ("true", "false"):
-        return text.lower() == "true"
-    if type_ref == "date" and "T" in text:
-        with suppress(ValueError):
-            return read_date(text, context.clock_zone)
-    if type_ref == "double" and (type_name(value) == "number" or _NUMBER.fullmatch(text)):
-        return Decimal(text)
-    if type_ref in ("integer", "long") and _NUMBER.fullmatch(text) and fits_type(text.encode(), type_ref.title()):
-        return int(text)
-    raise EvaluationError(f"{text[:100]!r} is no value of the type {type_ref}")
-
-
-def read_aggregated(values: list[Any]) -> list[Any]:
-    """Return the values of an aggregation. A text counts as its number, and one fraction makes Doubles of them all."""
-    numbers = [decode_json(str(Decimal(it)).encode()) if _is_number_text(it) else it for it in values]
-    if all(type_name(it) == "number" for it in numbers) and any(type(it) is not int for it in numbers):
-        return list(map(Decimal, numbers))
-    return numbers
-
-
-def add_doubles(numbers: list[Decimal]) -> Decimal:
-    """Add as Java does, which rounds after each step. Raises `EvaluationError`."""
-    total = reduce(add, map(float, numbers))
-    if not isfinite(total):
-        raise EvaluationError("the sum is beyond the range of a Double")
-    return Decimal(repr(total))
-
-
-def _is_number_text(value: Any) -> bool:
-    return type(value) is str and _NUMBER.fullmatch(value) is not None
 
 
 class _Cell(NamedTuple):
@@ -120,7 +74,7 @@ def _list_cells(found: EvaluatedDecision) -> list[dict[str, _Cell]]:
 
 def keep_java_values(found: EvaluatedDecision, context: Context) -> None:
     """Fill in the `java_values` of a decision that has just been evaluated."""
-    cells = [cell for row in _list_cells(found) for cell in row.values() if cell.type_ref not in _TYPES]
+    cells = [cell for row in _list_cells(found) for cell in row.values() if cell.type_ref not in COLUMN_TYPES]
     formulas = [cell.formula for cell in cells if isinstance(cell.formula, JuelExpression)]
     found.java_values = {formula: formula.evaluate_stored(context) for formula in formulas}
 
@@ -176,10 +130,13 @@ def _store_rows[Shaped](evaluation: Evaluation, shape: Callable[[list[Row]], Sha
     collections = [it.value for row in cells for it in row.values() if type(it.value) in (list, dict)]
     objects = context.objects
     if objects is not None and objects.find_inside(collections, context):
-        return store_with(_store_with_classes)
+        try:
+            return store_with(_store_with_classes)
+        except OverflowError, RecursionError:
+            raise EvaluationError("the result has a number beyond a Double, or is nested too deeply") from None
     has_unknown = objects is not None and objects.has_unknown
     if collections and not has_unknown and len(encode_json(collections)) <= _MAX_TYPED_BYTES:
-        with suppress(UnnamedClasses):
+        with suppress(EvaluationError, OverflowError, RecursionError):
             return store_with(_store_with_classes)
     return store_with(lambda value, _: mark_as_guessed(Stored(encode_json(value))))
 
@@ -196,7 +153,7 @@ def _store(value: Any, type_ref: str, zone: str) -> Stored:
     json = encode_json(value)
     if type_ref == "double" and json.lstrip(b"-").isdigit():
         json += b".0"
-    if value is not None and type_ref in _TYPES and fits_type(json, type_ref.title()):
+    if value is not None and type_ref in COLUMN_TYPES and fits_type(json, type_ref.title()):
         return Stored(json, type_ref.title())
     if type_of(json) == "Integer":
         return Stored(json, "Long")

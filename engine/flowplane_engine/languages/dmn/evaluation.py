@@ -7,7 +7,8 @@ from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
-from flowplane_engine.languages.dmn.camunda7 import convert, keep_java_values, name_results
+from flowplane_engine.languages.dmn.camunda7 import keep_java_values, name_results
+from flowplane_engine.languages.dmn.camunda7_columns import convert
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.results import EvaluatedDecision as EvaluatedDecision

@@ -5,8 +5,9 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL, add_doubles, convert, read_aggregated
+from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
 from flowplane_engine.languages.dmn.camunda7_cells import JuelCondition
+from flowplane_engine.languages.dmn.camunda7_columns import add_doubles, convert, read_aggregated
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost, supply
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Input, Rule, Table
 from flowplane_engine.languages.dmn.results import TableTrace as TableTrace

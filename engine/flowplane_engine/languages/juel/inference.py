@@ -20,10 +20,6 @@ _USUAL_CLASSES: Final = {
 _EVIDENT: Final = frozenset({"String", "Boolean", "Integer", "Double"})
 
 
-class UnnamedClasses(EvaluationError):
-    """A collection whose classes no type can name."""
-
-
 def infer_type(value: list[Any] | dict[Any, Any], context: Context) -> ObjectType:
     """Return the classes of a collection and of all that it holds. Raises `EvaluationError`."""
     found = _infer([value], context, 0)
@@ -35,7 +31,7 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
     """Return one type for all these values, or None. Sharing it keeps the type of a long list short."""
     context.spend(len(values))
     if depth > MAX_DEPTH:
-        raise UnnamedClasses(f"its collections are nested more than {MAX_DEPTH} levels deep")
+        raise EvaluationError(f"its collections are nested more than {MAX_DEPTH} levels deep")
     present = [it for it in values if it is not None]
     kinds = set(map(_name_kind, present))
     if len(kinds) != 1:

@@ -14,7 +14,7 @@ import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json, encode_json, parse_temporal
 from flowplane_engine.languages.juel.coercion import refuse_conversion, write_double
-from flowplane_engine.languages.juel.inference import UnnamedClasses, infer_type
+from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import (
@@ -253,7 +253,7 @@ def _is_evident(item: Stored) -> bool:
 def _name_classes(value: TypedList | TypedMap, context: Context) -> str:
     stored_type = infer_type(value, context).stored_type
     if len(stored_type) > MAX_TYPE_LENGTH:
-        raise UnnamedClasses(
+        raise EvaluationError(
             f"the result mixes more classes than a type of {MAX_TYPE_LENGTH:,} characters can name: "
             "give its items one class, such as by the type of a decision's output"
         )

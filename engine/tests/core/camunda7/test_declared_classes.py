@@ -248,6 +248,17 @@ def test_a_name_that_the_expression_defines_may_be_a_getter_in_a_filter(formula)
     assert '"overdue": null' in decide(formula, "it", SEVEN, DECLARED)
 
 
+@pytest.mark.parametrize("formula", ["[10 ** 400]", "[deep]"])
+def test_a_result_that_java_cannot_hold_keeps_its_json(formula):
+    deep = json.loads('{"a":' * 290 + "7" + "}" * 290)
+
+    assert decide(formula, "true", {"deep": deep}) is True
+
+
+def test_a_number_that_java_cannot_hold_gives_an_incident_beside_a_declared_object():
+    assert "a number beyond a Double" in decide("[order, huge]", "it", SEVEN | {"huge": 10**400}, DECLARED)
+
+
 def test_a_search_for_a_list_of_objects_gives_an_incident():
     assert "calls equals()" in decide("list contains([[order]], [order])", "it", SEVEN, DECLARED)
 
