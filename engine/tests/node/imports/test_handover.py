@@ -50,8 +50,8 @@ def test_the_dry_run_asks_for_the_fields_of_an_own_class_until_they_are_declared
 
     assert (before.exit_code, after.exit_code) == (6, 0)
     assert f"may read price of {INVOICE_CLASS}" in before.stdout
-    assert "uses the property 'price'" in before.stdout
-    assert "uses the property" not in after.stdout
+    assert "reads a property" in before.stdout
+    assert "reads a property" not in after.stdout
 
 
 @in_both_layouts
