@@ -1,5 +1,7 @@
 // The names of Java's classes, as in `java.util.ArrayList<java.lang.Long>`. Items of several classes follow in braces,
 // by their keys or positions: `java.util.HashMap<java.lang.String,java.lang.Object>{"id":java.lang.Long}`.
+// The member "$longs" makes a Long of each whole number in the other items, at any depth. The member "$copyOf" names the
+// application's classes from whose objects a decision has made a map.
 const PRIMITIVES = { Z: "Boolean", S: "Short", I: "Integer", J: "Long", F: "Float", D: "Double" };
 const BOXES = new Map(Object.values(PRIMITIVES).map((name) => [name === "Integer" ? "int" : name.toLowerCase(), name]));
 const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
@@ -7,14 +9,18 @@ const TOKEN = /"(?:[^"\\]|\\.)*"|\[*[\w.$]+;?|\S/g;
 const USUAL = /^java\.(lang\.Object|util\.(Collection|List|ArrayList|Map|LinkedHashMap))$/;
 
 // The fields of the application's classes, as the running task has them from the cluster variable JAVA_CLASSES.
-const declared = { classes: Object.create(null), isSet: false };
+const declared = { classes: Object.create(null), given: {}, isSet: false };
 const NO_FIELDS = new Map();
+const LONGS_KEY = "$longs";
+const ORIGINS_KEY = "$copyOf";
 
 export function declareClasses(classes) {
   declared.isSet = classes !== undefined;
+  declared.given = classes ?? {};
   declared.classes = Object.create(null);
   for (const [className, fields] of Object.entries(classes ?? {})) {
-    declared.classes[className] = new Map(Object.entries(fields).map(([name, text]) => [name, readDeclaration(text)]));
+    const typed = Object.entries(fields).filter(([, text]) => text !== null);
+    declared.classes[className] = new Map(typed.map(([name, text]) => [name, readDeclaration(text)]));
   }
 }
 
@@ -60,6 +66,19 @@ export class JavaClass {
   get isDeclared() { return this.name in declared.classes; }
   get fields() { return declared.classes[this.name] ?? NO_FIELDS; }
 
+  get hasLongs() { return this.members.has(LONGS_KEY); }
+  get origins() { return this.members.get(ORIGINS_KEY)?.parameters.map(({ name }) => name) ?? []; }
+  get originMembers() { return new Map([...this.members].filter(([key]) => key === ORIGINS_KEY)); }
+
+  // Returns one of the origins that may have a field of this name. The declaration null says that it has none.
+  findOriginWith(name) {
+    return declared.isSet ? this.origins.find((origin) => declared.given[origin]?.[name] !== null) : undefined;
+  }
+
+  withoutOrigins() {
+    return new JavaClass(this.name, this.parameters, new Map([...this.members].filter(([key]) => key !== ORIGINS_KEY)));
+  }
+
   // How a set or a map of this class lists its entries.
   get order() {
     if (/^java\.util\.(HashMap|HashSet|Set)$/.test(this.name)) return "hash";
@@ -89,6 +108,7 @@ export class JavaClass {
   findItem(key) {
     const field = this.findField(String(key));
     if (field) return field;
+    if (this.hasLongs) return LONGS;
     if (this.isArray) {
       const item = this.name.slice(1);
       return new JavaClass(Object.hasOwn(PRIMITIVES, item) ? `java.lang.${PRIMITIVES[item]}` : item.replace(/^L(.*);$/, "$1"));
@@ -111,6 +131,7 @@ export class JavaClass {
 export const STRING = "java.lang.String";
 export const DATE = "java.util.Date";
 export const ANY = new JavaClass("java.lang.Object");
+const LONGS = new JavaClass(ANY.name, [], new Map([[LONGS_KEY, new JavaClass("java.lang.Long")]]));
 // The member that tells a script's own object or array from a map or a list of Java. Expressions ignore it.
 export const SCRIPT_MARK = ["$origin", new JavaClass("javascript")];
 

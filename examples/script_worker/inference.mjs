@@ -37,7 +37,7 @@ class Inference {
     const type = findJava(collection)?.type;
     const usualName = isList(collection) ? "java.util.ArrayList" : "java.util.LinkedHashMap";
     if (!type) return new JavaClass(usualName, [], new Map(this.#marksScriptValues ? [SCRIPT_MARK] : []));
-    return new JavaClass(type.name === ANY.name ? usualName : type.name);
+    return new JavaClass(type.name === ANY.name ? usualName : type.name, [], type.originMembers);
   }
 
   // Collections of the same kind can share a class.
@@ -45,15 +45,17 @@ class Inference {
     if (nameSingleClass(value)) return nameSingleClass(value);
     const type = this.#findPlainClass(value);
     const details = this.#isThorough || type.isArray ? type.name : "";
-    return [isList(value), type.isSet, type.meansScriptValue(false), readKeyClass(value), details].join();
+    return [isList(value), type.isSet, type.meansScriptValue(false), readKeyClass(value), details, type.origins].join();
   }
 
   #fits(value, type, isInScriptValue) {
     if (value === null || value === undefined) return true;
     const single = nameSingleClass(value);
+    if (type.hasLongs && [INTEGER, LONG].includes(single)) return single === LONG;
     if (single) return type.name === single || (isEvident(value) && !KNOWN.test(type.name));
     const own = this.#findPlainClass(value);
     const isOfScript = this.#marksScriptValues && !findJava(value);
+    if (String(type.origins) !== String(findJava(value)?.type?.origins ?? [])) return false;
     if (type.meansScriptValue(isInScriptValue) !== isOfScript) return false;
     if (type.isSet !== own.isSet || type.isArray !== own.isArray) return false;
     if (!isList(value) && readKeyClass(value) !== type.keyName) return false;

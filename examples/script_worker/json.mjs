@@ -36,7 +36,7 @@ function convert(part, type, isInScriptValue) {
   }
   // The JSON of such an object, as of an id with one value, does not tell the classes inside it.
   guesses.areMade ||= type.isOfApplication && (Boolean(digits) || Array.isArray(part));
-  if (digits) return readNumber(digits, type.name);
+  if (digits) return readNumber(digits, type.hasLongs ? LONG : type.name);
   // Jackson also reads a number from a text.
   if (typeof part === "string" && NUMBER_CLASSES.includes(type.name) && /^-?\d+(\.\d+)?$/.test(part)) return readNumber(part, type.name);
   if (typeof part !== "object") return part;

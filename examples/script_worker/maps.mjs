@@ -76,15 +76,19 @@ export class JavaMap extends JavaObject {
   static noun = "a Java map";
   static advice = "Use get(key), containsKey(key) or for (key in map), or make a JavaScript object with { ...map }.";
 
+  #type;
   #keys;
   #values;
   #entries;
 
   constructor(type, table) {
     super();
-    this.type = type;
+    this.#type = type;
     this.table = table;
   }
+
+  // A key that the script has removed is absent in Camunda 7 too.
+  get type() { return this.table.hasRemoved && this.#type.origins.length ? this.#type.withoutOrigins() : this.#type; }
 
   get keyClass() { return this.table.firstKeyClass ?? this.type.keyName; }
 
@@ -99,11 +103,23 @@ export class JavaMap extends JavaObject {
     }
   }
 
+  #hasKey(key) { return this.table.find(key) !== undefined; }
+
+  #checkAbsent(key) {
+    const origin = typeof key === "string" && this.type.findOriginWith(key);
+    if (!origin) return false;
+    throw new Unsupported(
+      `A decision has made this map from an object of ${origin}, whose JSON had no ${key}. If that is a field, declare its `
+      + "initial value in JAVA_CLASSES, and evaluate the decision again or add the entry to the variable. "
+      + `If the class has no such field, declare "${key}": null.`,
+    );
+  }
+
   size() { return this.table.size; }
   isEmpty() { return this.size() === 0; }
   get(key) { return this.getOrDefault(key, null); }
   getOrDefault(key, fallback) { return this.containsKey(key) ? this.table.find(key).value : fallback; }
-  containsKey(key) { return this.table.find(key) !== undefined; }
+  containsKey(key) { return this.#hasKey(key) || this.#checkAbsent(key); }
   containsValue(value) { return this.values().contains(value); }
   keySet() { return this.#keys ??= new KeySet(ORDERED_SET, this.table, readKey); }
   values() { return this.#values ??= new TableView(ANY, this.table, (entry) => entry.value); }
@@ -127,7 +143,7 @@ export class JavaMap extends JavaObject {
   }
 
   put(key, value) {
-    const former = this.get(key);
+    const former = this.table.find(key)?.value ?? null;
     this.#store(makeEntry(key, value));
     return former;
   }
@@ -142,8 +158,8 @@ export class JavaMap extends JavaObject {
   }
 
   remove(key, ...expected) {
-    const former = this.get(key);
-    const isRemoved = this.containsKey(key) && (!expected.length || areEqual(expected[0], former));
+    const former = this.table.find(key)?.value ?? null;
+    const isRemoved = this.#hasKey(key) && (!expected.length || areEqual(expected[0], former));
     if (isRemoved) this.table.remove(this.table.find(key));
     return expected.length ? isRemoved : former;
   }
@@ -155,7 +171,13 @@ export class JavaMap extends JavaObject {
     return name;
   }
 
-  read(name) { return this.containsKey(this.#checkName(name)) ? this.get(name) : super.read(name); }
+  read(name) {
+    if (this.#hasKey(this.#checkName(name))) return this.get(name);
+    const method = super.read(name);
+    if (method === undefined) this.#checkAbsent(name);
+    return method;
+  }
+
   write(name, value) { this.put(this.#checkName(name), value); }
   erase(name) { this.remove(this.#checkName(name)); }
   iterate() { return this.entrySet().iterate(); }
@@ -167,7 +189,7 @@ export class JavaMap extends JavaObject {
   }
 
   // Camunda 7 finds no entry in this way, which is hardly what a script means.
-  has(name) { return this.containsKey(this.#checkName(name)) ? this.refuse(`look for the property ${name} in`) : super.has(name); }
+  has(name) { return this.#hasKey(this.#checkName(name)) ? this.refuse(`look for the property ${name} in`) : super.has(name); }
 
   listCopiedKeys() {
     if (this.keyClass !== STRING) this.refuse("copy keys that are numbers from", "Use Object.fromEntries(map).");
@@ -175,7 +197,7 @@ export class JavaMap extends JavaObject {
   }
 
   describe(name) {
-    return this.containsKey(name) ? { value: this.get(name), writable: true, enumerable: true, configurable: true } : undefined;
+    return this.#hasKey(name) ? { value: this.get(name), writable: true, enumerable: true, configurable: true } : undefined;
   }
 }
 

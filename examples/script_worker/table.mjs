@@ -20,6 +20,7 @@ export class Table {
   #order;
   // Counts the additions and removals.
   changes = 0;
+  hasRemoved = false;
 
   // `findOrder` gets the entries without their duplicates.
   constructor(entries, findOrder) {
@@ -49,6 +50,7 @@ export class Table {
   remove(entry) {
     this.#entries.delete(entry.id);
     this.#order.noteRemoved(entry);
+    this.hasRemoved = true;
     this.changes++;
   }
 

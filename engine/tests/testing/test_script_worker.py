@@ -373,6 +373,46 @@ def test_a_script_gets_an_incident_for_an_object_that_lacks_a_field_without_an_i
     assert "lacks price." in outcome
 
 
+def make_result(value, members):
+    """Return a map as a decision's result has it."""
+    class_name = "java.util.LinkedHashMap<java.lang.String,java.lang.Object>"
+    details = {"objectTypeName": class_name, "exactTypeName": f"{class_name}{{{members}}}"}
+    return typed("Object", json.dumps(value), **details, **AS_JSON)
+
+
+def test_a_script_keeps_the_longs_of_a_mixed_map_apart_from_its_own_integers(api):
+    given = own_classes.GIVEN | {"it": make_result({"id": 7, "inner": [{"id": 8}, "a"]}, '"$longs":java.lang.Long')}
+    script = "it.put('found', longs.contains(it.get('inner')[0].id)); it.put('count', 3); it.inner[0].put('count', 3)"
+    expressions = ["it.found", "it.id", "it.inner[0].id", "it.count", "it.inner[0].count"]
+
+    found = list_results(api, given, script, expressions)
+
+    assert found == [("Boolean", True), ("Long", 7), ("Long", 8), ("Integer", 3), ("Integer", 3)]
+
+
+COPY = {"copy": make_result({"count": 7}, f'"$copyOf":java.lang.Class<{own_classes.INVOICE_CLASS}>')}
+
+
+@pytest.mark.parametrize("script", ["copy.note", "copy.get('note')", "copy.containsKey('note')"])
+def test_a_script_gets_an_incident_for_a_field_that_the_copy_of_an_object_may_have_lost(api, script):
+    with own_classes.declaring(api):
+        outcome, _ = run(api, script, COPY)
+
+    assert 'declare "note": null' in outcome
+
+
+@pytest.mark.parametrize(
+    ("script", "is_copy"),
+    [("copy.put('id', seven); copy.get('seven')", True), ("copy.remove('count'); copy.get('count')", False)],
+)
+def test_a_map_stays_the_copy_of_an_object_until_a_script_removes_an_entry(api, script, is_copy):
+    with own_classes.declaring(api):
+        outcome, changed = run(api, script, COPY | {"seven": typed("Long", 7)})
+
+    assert outcome == "review"
+    assert ("$copyOf" in changed["copy"]["valueInfo"].get("exactTypeName", "")) == is_copy
+
+
 def test_a_script_that_only_reads_an_initial_value_changes_no_variable(api):
     with own_classes.declaring(api):
         _, changed = run(api, "execution.setVariable('copy', invoice.currency)", own_classes.WITH_INVOICE)

@@ -17,7 +17,7 @@ from flowplane_engine.core.records.events import (
     Step,
 )
 from flowplane_engine.core.variables.juel_host import encode_stored
-from flowplane_engine.languages.dmn.camunda7 import shape_result
+from flowplane_engine.languages.dmn.camunda7_results import shape_result
 from flowplane_engine.languages.dmn.evaluation import evaluate, select_zone
 from flowplane_engine.languages.feel import Context, encode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -65,7 +65,7 @@ class Decisions:
         if element.camunda7 is None:
             result = encode_json({call.result_name: evaluation.result})
         elif call.result_name:
-            shaped = shape_result(evaluation, element.camunda7.result_shape, context)
+            shaped = shape_result(evaluation, element.camunda7.result_shape)
             result = encode_stored({call.result_name: shaped})
         else:
             result = NO_VARIABLES

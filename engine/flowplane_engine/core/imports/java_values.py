@@ -94,6 +94,8 @@ class _TimeReader:
             return java_times.make_offset(self._read_offset())
         if kind == "ZoneRegion":
             return Constant(kind, self._stream.read(self._take("H")).decode())
+        if kind == "Period":
+            return java_times.make_period(self._take("i"), self._take("i"), self._take("i"))
         try:
             return self._read_time(kind)
         except ValueError, OverflowError:
@@ -103,7 +105,7 @@ class _TimeReader:
         if kind in ("Duration", "Instant"):
             return JavaTime(kind, self._take("q") * java_times.SECOND + self._take("i"))
         nanos = 0
-        if kind != "LocalTime":
+        if kind not in java_times.CLOCK_KINDS:
             nanos += java_times.count_nanos(date(self._take("i"), self._take("b"), self._take("b")))
         if kind != "LocalDate":
             nanos += self._read_clock()

@@ -2,47 +2,46 @@
 
 from __future__ import annotations
 
-from typing import Any
+import re
+from typing import Any, Final
 
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.feel import Context, UnaryTests
+from flowplane_engine.languages.feel.camunda7 import INPUT, passes
 from flowplane_engine.languages.feel.context import Scope
 from flowplane_engine.languages.feel.lazy_variables import add_variables
-from flowplane_engine.languages.feel.unary_tests import INPUT, CompiledTest, ConstantTests, Outcome
-from flowplane_engine.languages.feel.values import is_in
+from flowplane_engine.languages.feel.unary_tests import CompiledTest, ConstantTests, Outcome
+from flowplane_engine.languages.feel.values import equals
 from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 from flowplane_engine.languages.juel.coercion import to_text
-from flowplane_engine.languages.juel.object_types import OBJECT
 from flowplane_engine.languages.juel.stored import load
+
+_TIME_OF_DAY: Final = re.compile(r'(?<!and )time\(|@"T?\d\d:')
 
 
 class FeelCondition(UnaryTests):
     """A cell in FEEL."""
 
     __slots__ = ()
-    is_lenient = True
+    is_camunda7 = True
 
     def read_constants(self) -> ConstantTests | None:
         """See `UnaryTests`. Among several tests, `true` holds for every value, which the index cannot express."""
         constants = super().read_constants()
         if constants and self.text != "true" and any(value is True for value in constants.values):
             return None
-        return constants
+        # Nor can it express that two times of day in different zones are unequal, although neither comes first.
+        return None if _TIME_OF_DAY.search(self.text) else constants
 
     def _apply(self, test: CompiledTest, value: Any, context: Context, name: str) -> Outcome:
         result = test.evaluate(Scope({INPUT: value, name: value}, context))
-        if test.names_input or (result is True and self.text != "true"):
-            passes = result
+        if self.text == "true":
+            has_passed = equals(value, result, context)
         else:
-            try:
-                passes = is_in(value, result, context)
-            except TypeError:
-                passes = None
-            if result is False or type(result) is list:
-                passes = bool(passes)
-        if type(passes) is not bool:
+            has_passed = passes(value, result, context, is_condition=test.names_input)
+        if has_passed is None:
             return Outcome.UNKNOWN
-        return Outcome.PASSED if passes else Outcome.FAILED
+        return Outcome.PASSED if has_passed else Outcome.FAILED
 
 
 class JuelCondition(UnaryTests):
@@ -83,6 +82,6 @@ class JuelFormula(JuelExpression):
             return super().evaluate(context, *expected)
         stored = self.evaluate_stored(context)
         # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
-        if self.type_ref == "string" and stored.type.startswith(OBJECT) and stored.json != b"null":
+        if self.type_ref == "string" and stored.json != b"null":
             return to_text(load(stored), context)
         return read_stored(stored, context.zone, context, has_opaque=self.is_input)

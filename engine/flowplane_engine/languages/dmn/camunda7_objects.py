@@ -11,16 +11,18 @@ import msgspec
 
 from flowplane_engine.languages.dmn.camunda7_dates import read_date
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json, parse_temporal
+from flowplane_engine.languages.feel.camunda7 import mark_time
 from flowplane_engine.languages.feel.opaque import OPAQUE
-from flowplane_engine.languages.feel.temporal import TimeDuration
+from flowplane_engine.languages.feel.temporal import MonthsDuration, TimeDuration
 from flowplane_engine.languages.juel import Stored
 from flowplane_engine.languages.juel.fields import read_field
 from flowplane_engine.languages.juel.initial_values import complete, decode_losslessly
-from flowplane_engine.languages.juel.java_times import JavaTime, write_time
+from flowplane_engine.languages.juel.java_times import Constant, JavaTime, split_period, write_time
 from flowplane_engine.languages.juel.moments import from_millis, write_iso
 from flowplane_engine.languages.juel.object_types import (
     ANY,
     CLASSES,
+    LONGS,
     OBJECT,
     VALUE_CLASSES,
     ObjectType,
@@ -34,6 +36,7 @@ from flowplane_engine.languages.juel.own_classes import (
     check_absent,
     check_declared,
     check_method,
+    check_not_copied,
     find_classes,
     find_field,
     is_evident,
@@ -69,6 +72,7 @@ class OwnObject:
         self._read_json = read_json
         self._known = known
         self._classes = classes
+        self.class_name = known.name
 
     def check_absent(self, name: str) -> None:
         """See `JavaObject`."""
@@ -101,6 +105,23 @@ class OwnObject:
     @cached_property
     def _for_juel(self) -> Any:
         return load(Stored(self._read_json(), OBJECT + self._known.write()))
+
+
+class _CopiedObject:
+    """A `JavaObject` of which a variable has only a map, because it has passed through a decision."""
+
+    def __init__(self, class_name: str, classes: OwnClasses) -> None:
+        self.class_name = class_name
+        self._classes = classes
+
+    def check_absent(self, name: str) -> None:
+        check_not_copied([self.class_name], name, self._classes)
+
+    def check_not_hidden(self, name: str) -> None:
+        self.check_absent(name)
+
+    def check_search(self) -> None:
+        """Java compares a map by its entries."""
 
 
 def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool) -> Any:
@@ -144,10 +165,12 @@ class _Reader:
         self._classes = find_classes(context.platform)
 
     def convert(self, value: Any, known: ObjectType, path: _Path) -> Any:
+        if known is LONGS:
+            return value
         if value is not None and known.name in _OPAQUE_VALUES:
             return OPAQUE if self._has_opaque else value
         if known.stored_type in KINDS:
-            return _convert_single(value, KINDS[known.stored_type])
+            return mark_time(_convert_single(value, KINDS[known.stored_type]))
         if type(value) in (str, int) and known.name == _DATE.name:
             with suppress(ValueError, OverflowError):
                 return read_date(write_iso(from_millis(value)) if type(value) is int else value, self._zone)
@@ -163,6 +186,10 @@ class _Reader:
                 check_declared(value, known, self._classes, is_whole=True)
                 own = OwnObject(partial(self._source.read_part, path), known, self._classes)
                 self._context.expect_objects().add(entries, own)
+            elif known.origins:
+                self._context.expect_objects().add_map(
+                    entries, [_CopiedObject(it, self._classes) for it in known.origins]
+                )
             return entries
         return value
 
@@ -180,8 +207,17 @@ def _convert_single(value: Any, kind: str) -> Any:
     found = read_value(kind, value)
     if type(found) is Float:
         return decode_json(repr(found).encode())
+    if isinstance(found, Constant) and kind == "Period":
+        return _convert_period(found)
     if not isinstance(found, JavaTime):
         return value
     with suppress(ValueError, OverflowError):
         return TimeDuration(found.nanos) if kind == "Duration" else parse_temporal(write_time(found, with_seconds=True))
     return value
+
+
+def _convert_period(period: Constant) -> MonthsDuration:
+    years, months, days = split_period(period.text)
+    if days:
+        raise EvaluationError(f"FEEL has no duration of both months and days, as the Period {period.text} needs")
+    return MonthsDuration(12 * years + months)

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.languages.dmn.camunda7_dates import write_date
+from flowplane_engine.languages.dmn.camunda7_dates import write_as_java
 from flowplane_engine.languages.dmn.camunda7_objects import OwnObject, read_stored
-from flowplane_engine.languages.feel import Context, decode_json, encode_json, type_name
+from flowplane_engine.languages.feel import Context, decode_json, type_name
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
+from flowplane_engine.languages.feel.temporal import Temporal
 from flowplane_engine.languages.juel import Stored
-from flowplane_engine.languages.juel.moments import read_iso
-from flowplane_engine.languages.juel.values import Date, Long, TypedList, TypedMap, fits
+from flowplane_engine.languages.juel.values import Long, TypedList, TypedMap, fits
 from flowplane_engine.languages.variable_json import split
 
 if TYPE_CHECKING:
@@ -35,32 +35,29 @@ def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored
 
 
 def to_java(value: Any, type_ref: str, context: Context) -> Any:
-    """Return a value of FEEL as JUEL gets it. A whole number is a Long, unless its column has another type."""
-    if type_name(value) == "date and time":
-        with suppress(ValueError):
-            return Date(read_iso(write_date(value, context.clock_zone)))
-    return _unpack(value, type_ref, context)
-
-
-def _unpack(value: Any, type_ref: str, context: Context) -> Any:
+    """Return a value of FEEL as Java gets it from a column of this type. Raises `EvaluationError`."""
     context.spend(1)
     if type(value) is list:
-        return TypedList([_unpack(item, type_ref, context) for item in value])
+        return TypedList([to_java(item, type_ref, context) for item in value])
     if type(value) is dict:
-        return TypedMap({key: _unpack_entry(value, key, type_ref, context) for key in value})
+        origins = context.objects.list_origins(value) if context.objects is not None else []
+        entries = {key: _unpack_entry(value, key, type_ref, context) for key in value}
+        return TypedMap(entries, "", tuple(it.class_name for it in origins))
+    if isinstance(value, Temporal):
+        return write_as_java(value, type_ref, context.clock_zone)
     match type_name(value):
-        case "null" | "boolean" | "string":
+        case "boolean" | "string":
             return value
         case "number" if type_ref == "double" or value != int(value) or not fits(int(value), 64):
-            return float(value)
+            return float(Decimal(value))
         case "number":
             return int(value) if type_ref == "integer" else Long(value)
-    return decode_json(encode_json(value))
+    return None
 
 
 def _unpack_entry(entries: dict[str, Any], key: str, type_ref: str, context: Context) -> Any:
     """Camunda 7 turns an application's object into a map of its fields, and leaves each field as Java has it."""
     owner = context.objects.find_owner(entries, key) if context.objects is not None else None
     if not isinstance(owner, OwnObject):
-        return _unpack(entries[key], type_ref, context)
+        return to_java(entries[key], type_ref, context)
     return owner.read_field(key, context)

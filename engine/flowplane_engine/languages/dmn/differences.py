@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Events, Expressions
+from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
 
@@ -17,12 +18,9 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement
 
 _MAKES_TIME: Final = re.compile(r'(?:date and time|date|time|duration|now|today)\s*\([^()]*\)\s*(?:$|[-+])|@"')
-# Both engines write a day alike.
-_MAKES_DAY: Final = re.compile(r'(?:date|today)\s*\([^()]*\)|@"[0-9-]+"')
 _WITHOUT_OFFSET: Final = re.compile(r'|null|"[0-9-]+T[0-9:.]+"')
 _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*\(|@"[0-9-]+T')
 _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
-_MAKES_DATE: Final = re.compile(r'\b(?:date and time|date|now|today|duration)\s*\(|@"')
 # A property, or a filter that may name one.
 _READS_PART: Final = re.compile(r"[\w\])](?:\.[^\W\d]|\[(?!-?\d++\]))|\bget value\b")
 _WRITES_VALUE: Final = re.compile(r'\bstring\s*+\(\s*+(?![\d"@]|(?:decimal|date|time|duration)\b)')
@@ -30,6 +28,10 @@ _CONTEXT: Final = re.compile(r"(?<![$#])\{")
 # The `in` of a loop follows `for`, `some` or `every`.
 _LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")
 _SEARCHES: Final = re.compile(r"\b(?:list contains|index of|in)\b")
+_SEARCHED_NAME: Final = re.compile(r"\bin\b[\s(]*+(\?|\w++)(?!\s*[<>=!])")
+_FURTHER_FUNCTION: Final = re.compile(r"\b(cycle|from base64|from json|fromAi|is|list replace|range|to json)\s*+\(")
+_NEEDS_TWO_ARGUMENTS: Final = re.compile(r"\b(sort|round (?:half )?(?:up|down))\s*+\(")
+_BRACKET_OR_COMMA: Final = re.compile(r"[()\[\]{},]")
 _GETS_ENTRIES: Final = re.compile(r"\bget entries\b")
 _TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
 
@@ -44,9 +46,6 @@ class _Column(NamedTuple):
 
 def list_differences(decision: XmlElement) -> Iterator[Finding]:
     """Check a decision of a file that is read as Camunda 7."""
-    for output, cells in _list_outputs(decision):
-        if not _read_type(output) and any(_gives_time(_read_text(cell)) for cell in cells):
-            yield Decisions.UNTYPED_OUTPUT.describe(name=repr(shorten(name_of(output))))
     columns = list(_list_columns(decision))
     for column in columns:
         yield from _describe_conversion(column)
@@ -59,6 +58,11 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     if any(_SEARCHES.search(_LOOP.sub("", it)) and _CONTEXT.search(it) for it in formulas):
         yield Decisions.WRITTEN_CONTEXT.describe()
     code = " ".join(formulas)
+    inputs = {read_setting(it, "inputVariable") or "cellInput" for it in decision.iter("{*}input")}
+    if not {"?", "true", *inputs}.isdisjoint(_SEARCHED_NAME.findall(_LOOP.sub("", code))):
+        yield Decisions.SEARCH_OF_INPUT.describe()
+    if name := _find_further_function(code):
+        yield Decisions.FURTHER_FUNCTION.describe(name=name)
     if _GETS_ENTRIES.search(code):
         yield Decisions.ORDER_OF_ENTRIES.describe()
     if _WRITES_VALUE.search(code):
@@ -67,15 +71,24 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
         yield Expressions.UNDECLARED_CLASSES.describe()
 
 
-def _gives_time(formula: str) -> bool:
-    return bool(_MAKES_TIME.match(formula) or (formula.startswith(("[", "{")) and _MAKES_DATE.search(formula)))
+def _find_further_function(code: str) -> str:
+    if found := _FURTHER_FUNCTION.search(code):
+        return found[1]
+    calls = {call.end(): call[1] for call in _NEEDS_TWO_ARGUMENTS.finditer(code)}
+    # For each open bracket, the name of the call that still lacks its second argument, or "".
+    waiting = [""]
+    for sign in _BRACKET_OR_COMMA.finditer(code) if calls else ():
+        if sign[0] in "([{":
+            waiting.append(calls.get(sign.end(), ""))
+        elif sign[0] == ",":
+            waiting[-1] = ""
+        elif len(waiting) > 1 and (name := waiting.pop()):
+            return name
+    return ""
 
 
 def _describe_conversion(column: _Column) -> Iterator[Finding]:
     name = repr(shorten(column.name))
-    times = [it for it in column.formulas if _MAKES_TIME.match(it)]
-    if column.type_ref == "string" and not all(map(_MAKES_DAY.fullmatch, times)):
-        yield Decisions.TIME_AS_TEXT.describe(name=name)
     others = [it for it in column.formulas if not _MAKES_TIME.match(it)]
     if column.type_ref == "date" and not all(map(_WITHOUT_OFFSET.fullmatch, others)):
         yield Decisions.OFFSET_OF_TEXT.describe(name=name)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 def compile_formula(text: str, functions: frozenset[str], *, is_camunda7: bool, type_ref: str = "") -> Expression:
     """Return the expression of a cell, which is FEEL after "=", and otherwise JUEL."""
     if text.startswith("="):
-        return Expression(text, functions, is_lenient=is_camunda7)
+        return Expression(text, functions, is_camunda7=is_camunda7)
     return JuelFormula(text, type_ref)
 
 

@@ -24,11 +24,11 @@ _ARE_EQUAL: Final = Expression("=count(distinct values(results)) = 1")
 def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     """Return a table's result, and record in `found` how it came about. Raises `EvaluationError`."""
     found.inputs = [column.expression.evaluate(context) for column in table.inputs]
-    is_typed = any(column.type_ref for column in table.outputs)
     matches = _match_cells
     if any(column.variable for column in table.inputs):
         found.inputs = [
-            convert(value, it.type_ref, context) for value, it in zip(found.inputs, table.inputs, strict=True)
+            convert(value, it.type_ref, it.expression, context)
+            for value, it in zip(found.inputs, table.inputs, strict=True)
         ]
         matches = _match_named_cells
     for position in table.index.find_candidates(found.inputs, context):
@@ -36,10 +36,9 @@ def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
         try:
             if matches(table, rule, found.inputs, context):
                 results = [cell.evaluate(context) for cell in rule.results]
-                if is_typed:
-                    results = [
-                        convert(value, it.type_ref, context) for value, it in zip(results, table.outputs, strict=False)
-                    ]
+                if rule.is_camunda7:
+                    cells = zip(results, table.outputs, rule.results, strict=False)
+                    results = [convert(value, it.type_ref, cell, context) for value, it, cell in cells]
                 found.matches.append((rule, results))
         except EvaluationError as error:
             raise EvaluationError(f"rule {rule.number}: {error}") from None

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from flowplane_engine.languages.feel import arithmetic, syntax
+from flowplane_engine.languages.feel import arithmetic, camunda7, syntax
 from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
@@ -39,12 +39,12 @@ MAX_HEIGHT = 250
 class Compiler:
     """Compiles one expression."""
 
-    def __init__(self, text: str, scope_names: set[str] | None = None, *, is_lenient: bool = False) -> None:
+    def __init__(self, text: str, scope_names: set[str] | None = None, *, is_camunda7: bool = False) -> None:
         """With `scope_names`, the expression may be evaluated in a `Scope`, and may call these variables.
 
-        With `is_lenient`, an operation without a result gives null, as it does in Camunda 7.
+        With `is_camunda7`, it follows `feel.camunda7`, where an operation without a result gives null.
         """
-        self._is_lenient = is_lenient
+        self._is_camunda7 = is_camunda7
         self.is_recent = False
         self._given = scope_names
         self._text = text.strip()
@@ -82,10 +82,10 @@ class Compiler:
             raise self._error("this has too many nested parts")
         evaluate = _RULES[type(node)](self, node)
         self._height -= 1
-        if self._is_lenient and self._height and not may_be_opaque and type(node) in _READS_DATA:
+        if self._is_camunda7 and self._height and not may_be_opaque and type(node) in _READS_DATA:
             evaluate = guard_opaque(evaluate, repr(shorten(node.source, 80)))
-        if self._is_lenient and type(node) not in (syntax.Literal, syntax.Name):
-            return null_on_error(evaluate)
+        if self._is_camunda7 and type(node) not in (syntax.Literal, syntax.Name):
+            return camunda7.adapt(evaluate)
         return evaluate
 
     def _error(self, problem: str) -> FeelSyntaxError:
@@ -106,7 +106,7 @@ class Compiler:
     # Values
 
     def literal(self, node: syntax.Literal) -> Evaluate:
-        value = node.value
+        value = camunda7.mark_time(node.value) if self._is_camunda7 else node.value
         return lambda frame: value
 
     def name(self, node: syntax.Name) -> Evaluate:
@@ -167,7 +167,10 @@ class Compiler:
     def range_literal(self, node: syntax.RangeLiteral) -> Evaluate:
         low, high, location = self.compile(node.low), self.compile(node.high), self._location(node)
         low_included, high_included = node.low_included, node.high_included
-        make = Range if node.is_bare else make_range  # a loop may go backwards
+        make: Callable[..., Any] = camunda7.make_range if self._is_camunda7 else make_range
+        if node.is_bare:
+            # A loop may go backwards.
+            make = Range
 
         def evaluate(frame: Frame) -> Any:
             ends = low(frame), high(frame)
@@ -195,7 +198,7 @@ class Compiler:
                 right = null_on_error(right)
             elif _is_null(node.right):
                 left = null_on_error(left)
-        return compile_operation(node.operator, left, right, self._location(node))
+        return compile_operation(node.operator, left, right, self._location(node), is_camunda7=self._is_camunda7)
 
     def negation(self, node: syntax.Negation) -> Evaluate:
         operand, location = self.compile(node.operand), self._location(node)
@@ -211,15 +214,27 @@ class Compiler:
 
     def between(self, node: syntax.Between) -> Evaluate:
         low, high = self.compile(node.low), self.compile(node.high)
+        if self._is_camunda7:
+            return camunda7.compile_between(self.compile(node.value), low, high)
         return compile_membership(
             self.compile(node.value), lambda frame: Range(low(frame), high(frame)), self._location(node)
         )
 
     def membership(self, node: syntax.Membership) -> Evaluate:
+        if self._is_camunda7:
+            tests = node.test.tests if type(node.test) is syntax.TestList else [node.test]
+            return camunda7.compile_membership(self.compile(node.value), list(map(self._compile_test, tests)))
         test = (
             syntax.ListLiteral(node.test.source, node.test.tests) if type(node.test) is syntax.TestList else node.test
         )
         return compile_membership(self.compile(node.value), self.compile(test), self._location(node))
+
+    def _compile_test(self, node: syntax.Node) -> tuple[Evaluate, bool]:
+        # In a cell, `x in ?` searches the cell's input.
+        if type(node) is syntax.Name or not camunda7.names_input(node.source):
+            return self.compile(node), False
+        evaluate, _ = self._compile_repeated({camunda7.INPUT}, node)
+        return evaluate, True
 
     def instance_of(self, node: syntax.InstanceOf) -> Evaluate:
         value, has_type = self.compile(node.value), compile_type(node.type)
@@ -254,7 +269,7 @@ class Compiler:
     def filter(self, node: syntax.Filter) -> Evaluate:
         subject, location = self.compile(node.subject), self._location(node)
         condition, steps = self._compile_repeated({"item"}, node.condition)
-        is_strict = not self._is_lenient
+        is_strict = not self._is_camunda7
 
         def evaluate(frame: Frame) -> Any:
             value: Any = subject(frame)
@@ -296,7 +311,7 @@ class Compiler:
         builtin = None
         if name in FUNCTIONS:
             try:
-                builtin = compile_call(name, arguments, node.names, self._location(node))
+                builtin = compile_call(name, arguments, node.names, self._location(node), is_camunda7=self._is_camunda7)
             except ValueError as error:
                 if not is_own:
                     raise self._error(str(error)) from None
@@ -322,7 +337,7 @@ class Compiler:
     def conditional(self, node: syntax.Conditional) -> Evaluate:
         condition, first, second = self.compile(node.condition), self.compile(node.first), self.compile(node.second)
         location = self._location(node)
-        is_strict = not self._is_lenient
+        is_strict = not self._is_camunda7
 
         def evaluate(frame: Frame) -> Any:
             result = condition(frame)
@@ -339,7 +354,8 @@ class Compiler:
         self._defined.append({"partial"})
         sources = []
         for name, source in node.sources:
-            sources.append((name, self.compile(source)))
+            items = self.compile(source)
+            sources.append((name, camunda7.count_through_fractions(items) if self._is_camunda7 else items))
             self._defined.append({name})
         self._uses_partial = False
         body, steps = self._compile_repeated(set(), node.body)
@@ -373,11 +389,11 @@ def _check_items(frame: Frame, name: str, *, is_variable: bool) -> None:
     objects = frame.context.objects
     scope: Frame | None = frame
     while objects is not None and scope is not None and name not in scope.variables:
-        java_object = objects.find(scope.variables)
-        if java_object is not None and is_variable:
-            java_object.check_not_hidden(name)
-        elif java_object is not None:
-            java_object.check_absent(name)
+        for java_object in objects.list_origins(scope.variables):
+            if is_variable:
+                java_object.check_not_hidden(name)
+            else:
+                java_object.check_absent(name)
         scope = scope.outer
 
 

@@ -110,8 +110,9 @@ class Context:
 
     def check_absent(self, value: Any, name: str) -> None:
         """Raise `EvaluationError` if a value lacks an entry that might not be null in Java."""
-        if self.objects is not None and (java_object := self.objects.find(value)):
-            java_object.check_absent(name)
+        if self.objects is not None:
+            for java_object in self.objects.list_origins(value):
+                java_object.check_absent(name)
 
     def check_search(self, value: Any) -> None:
         """Raise `EvaluationError` if Java would search for a value with a method of its own."""

@@ -15,7 +15,9 @@ from flowplane_engine.languages.feel.values import type_name
 
 
 @functools.lru_cache(maxsize=1000)
-def compile_text(text: str, functions: frozenset[str] = frozenset(), is_lenient: bool = False) -> tuple[Evaluate, bool]:
+def compile_text(
+    text: str, functions: frozenset[str] = frozenset(), is_camunda7: bool = False
+) -> tuple[Evaluate, bool]:
     """Compile FEEL, and tell whether it is recent. Versions of a process share most of their expressions.
 
     Raises:
@@ -24,7 +26,7 @@ def compile_text(text: str, functions: frozenset[str] = frozenset(), is_lenient:
     if text and (plain := PLAIN_RESULT.fullmatch(f"={text}")):
         value = read_plain_cell(plain)
         return (lambda _: value), False
-    parser, compiler = Parser(text), Compiler(text, set(functions), is_lenient=is_lenient)
+    parser, compiler = Parser(text), Compiler(text, set(functions), is_camunda7=is_camunda7)
     return compiler.compile_whole(parser.parse()), parser.is_recent or compiler.is_recent
 
 
@@ -42,7 +44,7 @@ class Expression:
     __slots__ = ("_run", "error", "is_constant", "is_recent", "text")
 
     def __init__(
-        self, text: str, functions: frozenset[str] = frozenset(), *, is_cached: bool = True, is_lenient: bool = False
+        self, text: str, functions: frozenset[str] = frozenset(), *, is_cached: bool = True, is_camunda7: bool = False
     ) -> None:
         """`functions` names the variables that it may call. A client's text must not displace models from the cache."""
         self.is_recent = False
@@ -54,7 +56,7 @@ class Expression:
         if not self.is_constant:
             try:
                 read = compile_text if is_cached else compile_text.__wrapped__
-                self._run, self.is_recent = read(formula[1:], functions, is_lenient)
+                self._run, self.is_recent = read(formula[1:], functions, is_camunda7)
             except FeelSyntaxError as error:
                 self.error = str(error)
             except RecursionError:

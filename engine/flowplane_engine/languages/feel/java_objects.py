@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 _ENTRY_SIZE: Final = 50
 
@@ -17,6 +17,10 @@ class Budget(Protocol):
 class JavaObject(Protocol):
     """Each check raises `EvaluationError` if the result would depend on a method, which the engine cannot see."""
 
+    @property
+    def class_name(self) -> str:
+        """The name of its class."""
+
     def check_absent(self, name: str) -> None:
         """Check that a property which the context lacks is null."""
 
@@ -25,6 +29,14 @@ class JavaObject(Protocol):
 
     def check_search(self) -> None:
         """Check that the object can be searched for in a list."""
+
+
+class _Copy(NamedTuple):
+    """A context with the fields of objects. `owners` has the object of each entry that is still as Java has it."""
+
+    entries: dict[str, Any]
+    origins: list[JavaObject]
+    owners: dict[str, JavaObject]
 
 
 class JavaObjects:
@@ -37,7 +49,7 @@ class JavaObjects:
     def __init__(self) -> None:
         self.has_unknown = False
         self._objects: dict[int, tuple[dict[str, Any], JavaObject]] = {}
-        self._copies: dict[int, tuple[dict[str, Any], dict[str, JavaObject]]] = {}
+        self._copies: dict[int, _Copy] = {}
 
     def add(self, entries: dict[str, Any], java_object: JavaObject) -> None:
         """Note the object for which a context stands."""
@@ -45,11 +57,24 @@ class JavaObjects:
 
     def add_copy(self, merged: dict[str, Any], sources: list[dict[str, Any]], budget: Budget) -> None:
         """Note which entries of a merged context are fields of objects. Such a context has no methods."""
-        if not any(map(self._has_fields, sources)):
+        origins = {it.class_name: it for source in sources for it in self.list_origins(source)}
+        if not origins:
             return
         budget.spend(len(merged), _ENTRY_SIZE * len(merged))
-        owners = {key: self.find_owner(source, key) for source in sources for key in source}
-        self._copies[id(merged)] = merged, {key: owner for key, owner in owners.items() if owner is not None}
+        found = {key: self.find_owner(source, key) for source in sources for key in source}
+        owners = {key: owner for key, owner in found.items() if owner is not None}
+        self._copies[id(merged)] = _Copy(merged, list(origins.values()), owners)
+
+    def add_map(self, entries: dict[str, Any], origins: list[JavaObject]) -> None:
+        """Note a map that an earlier decision has made from objects."""
+        self._copies[id(entries)] = _Copy(entries, origins, {})
+
+    def list_origins(self, value: Any) -> list[JavaObject]:
+        """Return the objects whose fields a value has, one of each class."""
+        if copy := self._copies.get(id(value)):
+            return copy.origins
+        java_object = self.find(value)
+        return [java_object] if java_object else []
 
     def find(self, value: Any) -> JavaObject | None:
         """Return the object for which a value stands."""
@@ -59,7 +84,7 @@ class JavaObjects:
     def find_owner(self, entries: dict[str, Any], key: str) -> JavaObject | None:
         """Return the object whose field an entry is."""
         copy = self._copies.get(id(entries))
-        return copy[1].get(key) if copy else self.find(entries)
+        return copy.owners.get(key) if copy else self.find(entries)
 
     def find_inside(self, value: Any, budget: Budget) -> JavaObject | None:
         """Return an object whose fields are in a value, at any depth."""
@@ -73,6 +98,3 @@ class JavaObjects:
                 waiting += part
             budget.spend(1)
         return None
-
-    def _has_fields(self, entries: dict[str, Any]) -> bool:
-        return id(entries) in self._objects or id(entries) in self._copies

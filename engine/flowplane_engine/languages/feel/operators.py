@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from flowplane_engine.languages.feel import arithmetic
+from flowplane_engine.languages.feel import arithmetic, camunda7
 from flowplane_engine.languages.feel.context import Evaluate, Frame
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, OperationError
 from flowplane_engine.languages.feel.values import COMPARE, ORDERED_TYPES, describe_type, equals, is_in
@@ -55,7 +55,7 @@ def null_on_error(evaluate: Evaluate) -> Evaluate:
     return evaluate_or_null
 
 
-def compile_operation(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
+def compile_operation(operator: str, left: Evaluate, right: Evaluate, location: str, *, is_camunda7: bool) -> Evaluate:
     """Compile an operation on two values."""
     if operator in ("and", "or"):
         return _compile_logic(operator, left, right, location)
@@ -63,7 +63,8 @@ def compile_operation(operator: str, left: Evaluate, right: Evaluate, location: 
         return _compile_comparison(operator, left, right, location)
     if operator in ("=", "!="):
         return _compile_equality(operator, left, right, location)
-    return _compile_calculation(operator, left, right, location)
+    calculations = _CALCULATE | camunda7.CALCULATIONS if is_camunda7 else _CALCULATE
+    return _compile_calculation(operator, calculations[operator], left, right, location)
 
 
 def _compile_logic(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
@@ -119,9 +120,9 @@ def _compile_equality(operator: str, left: Evaluate, right: Evaluate, location: 
     return evaluate
 
 
-def _compile_calculation(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
-    calculate = _CALCULATE[operator]
-
+def _compile_calculation(
+    operator: str, calculate: Callable[[Any, Any], Any], left: Evaluate, right: Evaluate, location: str
+) -> Evaluate:
     def evaluate(frame: Frame) -> Any:
         first, second = left(frame), right(frame)
         try:

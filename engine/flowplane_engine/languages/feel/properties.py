@@ -19,11 +19,19 @@ def _part_of(unit: int, whole: int = 0) -> _Read:
     """Return a reader for one signed component of a duration, excluding larger units."""
 
     def read(duration: Any) -> int:
-        position: int = abs(duration.position)
-        count = (position % whole if whole else position) // unit
+        position: int = duration.position
+        if duration.is_java and type(duration) is TimeDuration:
+            # Java rounds down to whole seconds, also below zero.
+            position -= position % SECOND
+        count = (abs(position) % whole if whole else abs(position)) // unit
         return -count if duration.position < 0 else count
 
     return read
+
+
+def _read_second(value: Any) -> Any:
+    second = arithmetic.divide(value.nanosecond % MINUTE, SECOND)
+    return int(second) if value.is_java else second
 
 
 def _read_offset(value: Any) -> TimeDuration | None:
@@ -41,7 +49,7 @@ _DATE_PARTS: dict[str, _Read] = {
 _TIME_PARTS: dict[str, _Read] = {
     "hour": lambda value: value.nanosecond // HOUR,
     "minute": lambda value: value.nanosecond % HOUR // MINUTE,
-    "second": lambda value: arithmetic.divide(value.nanosecond % MINUTE, SECOND),
+    "second": _read_second,
     "time offset": _read_offset,
     "timezone": lambda value: value.zone if isinstance(value.zone, str) else None,
 }

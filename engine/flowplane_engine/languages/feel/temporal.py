@@ -12,42 +12,57 @@ _MAX_POSITION = 10**34
 
 
 class Temporal:
-    """Hold a position by which values of one type are ordered: nanoseconds, or months for durations of months."""
+    """Hold a position by which values of one type are ordered: nanoseconds, or months for durations of months.
 
-    __slots__ = ("position", "zone")
+    Attributes:
+        is_java: Whether it belongs to a decision of Camunda 7. There two times of one position may still differ.
+    """
+
+    __slots__ = ("is_java", "position", "zone")
 
     def __init__(self, position: int, zone: Zone = None) -> None:
         if abs(position) > _MAX_POSITION:
             raise OverflowError("a date or duration is out of range")
         self.position = position
         self.zone = zone
+        self.is_java = False
 
     def is_comparable(self, other: object) -> bool:
         """Return whether the other has the same type, and a time zone exactly if this has one."""
         return isinstance(other, type(self)) and (self.zone is None) == (other.zone is None)
 
-    def _position_of(self, other: Temporal) -> int:
+    @property
+    def _details(self) -> tuple[int, int, str]:
+        """What orders Java's times of one position: the nanoseconds, and for a date and time the offset and region."""
+        return 0, 0, ""
+
+    def _compare(self, other: Temporal) -> int:
+        """Return a number that is below 0 if this comes first, and above 0 if the other does."""
         if not self.is_comparable(other):
             raise TypeError("a time with a zone cannot be compared to one without")
-        return other.position
+        if self.position != other.position or not (self.is_java or other.is_java):
+            return self.position - other.position
+        return (self._details > other._details) - (self._details < other._details)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Temporal) and self.is_comparable(other) and self.position == other.position
+        if not isinstance(other, Temporal) or not self.is_comparable(other) or self._compare(other):
+            return False
+        return self.zone == other.zone or not (self.is_java or other.is_java)
 
     def __hash__(self) -> int:
         return hash(self.position)
 
     def __lt__(self, other: Temporal) -> bool:
-        return self.position < self._position_of(other)
+        return self._compare(other) < 0
 
     def __le__(self, other: Temporal) -> bool:
-        return self.position <= self._position_of(other)
+        return self._compare(other) <= 0
 
     def __gt__(self, other: Temporal) -> bool:
-        return self.position > self._position_of(other)
+        return self._compare(other) > 0
 
     def __ge__(self, other: Temporal) -> bool:
-        return self.position >= self._position_of(other)
+        return self._compare(other) >= 0
 
     def write_iso(self) -> str:
         """Return the text for JSON, which other programs read."""
@@ -84,6 +99,10 @@ class Time(Temporal):
         """The seconds that it is ahead of UTC."""
         return offset_of(self.zone, 0, self.nanosecond)
 
+    @property
+    def _details(self) -> tuple[int, int, str]:
+        return self.nanosecond % MILLISECOND, 0, ""
+
     def __str__(self) -> str:
         return _write_time(self.nanosecond) + _write_zone(self.zone)
 
@@ -112,6 +131,10 @@ class DateTime(Temporal):
     def offset(self) -> int:
         """The seconds that it is ahead of UTC."""
         return (self.day * DAY + _to_ms(self.nanosecond) - self.position) // SECOND
+
+    @property
+    def _details(self) -> tuple[int, int, str]:
+        return self.nanosecond % MILLISECOND, self.offset, _write_zone(self.zone).removeprefix("@")
 
     def write_iso(self) -> str:
         """Put the name of a zone after its offset, as RFC 9557 does."""

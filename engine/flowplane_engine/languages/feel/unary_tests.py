@@ -8,16 +8,16 @@ from contextlib import suppress
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple
 
-from flowplane_engine.languages.feel import syntax, tokens
+from flowplane_engine.languages.feel import camunda7, syntax, tokens
+from flowplane_engine.languages.feel.camunda7 import INPUT
 from flowplane_engine.languages.feel.compiler import Compiler
 from flowplane_engine.languages.feel.context import Context, Evaluate, Scope
 from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError, explain_failure
 from flowplane_engine.languages.feel.parser import Parser
 from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST, read_plain_cell
-from flowplane_engine.languages.feel.tokens import read_tokens, shorten
+from flowplane_engine.languages.feel.tokens import shorten
 from flowplane_engine.languages.feel.values import COMPARE, ORDERED_TYPES, Range, UnaryTest, describe_type, is_in
 
-INPUT: Final = "?"
 # What a cell and each of its tests cost, in the steps of a context's budget.
 _CELL_STEPS: Final = 10
 _TEST_STEPS: Final = 5
@@ -67,7 +67,7 @@ class UnaryTests:
     """
 
     __slots__ = ("_error", "_functions", "_is_negated", "_tests", "is_recent", "text")
-    is_lenient = False
+    is_camunda7 = False
 
     def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
         """`functions` is as for an `Expression`, and so is `is_recent` once the text is compiled."""
@@ -134,10 +134,10 @@ class UnaryTests:
                 return
         parser = Parser(self.text)
         for node in self._parse(parser):
-            compiler = Compiler(self.text, {INPUT, *self._functions}, is_lenient=self.is_lenient)
+            compiler = Compiler(self.text, {INPUT, *self._functions}, is_camunda7=self.is_camunda7)
             evaluate = compiler.compile_whole(node)
             self.is_recent |= parser.is_recent or compiler.is_recent
-            names_input = INPUT in node.source and any(token.text == INPUT for token in read_tokens(node.source))
+            names_input = camunda7.names_input(node.source)
             is_condition = names_input or _is_condition(node)
             self._tests.append(CompiledTest(evaluate, isinstance(node, syntax.Literal), is_condition, names_input))
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 from flowplane_engine.languages.feel.arithmetic import PaddedNumber, drop_scale
 from flowplane_engine.languages.feel.context import Context, Evaluate, Frame, Scope
 from flowplane_engine.languages.feel.errors import EvaluationError
-from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
+from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration
 
 TypeTest = Callable[[Any], bool]
 
@@ -194,6 +194,9 @@ def equals(left: Any, right: Any, context: Context) -> bool | None:
     if left_type is dict:
         context.spend(len(left))
         return left.keys() == right.keys() and all(equals(value, right[key], context) for key, value in left.items())
+    if isinstance(left, Temporal) and (left.is_java or right.is_java) and not left.is_comparable(right):
+        # In Java, a time with a zone has another class than one without.
+        return None
     return bool(left == right)
 
 

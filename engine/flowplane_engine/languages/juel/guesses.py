@@ -16,9 +16,10 @@ from flowplane_engine.languages.feel import Context
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime
 from flowplane_engine.languages.juel.moments import from_millis, read_iso
 from flowplane_engine.languages.juel.object_types import VALUE_CLASSES
+from flowplane_engine.languages.juel.own_classes import check_not_copied, find_classes
 from flowplane_engine.languages.juel.stored import to_plain
 from flowplane_engine.languages.juel.value_classes import read_value
-from flowplane_engine.languages.juel.values import Date, Long, Short, has_key, is_whole, name_type
+from flowplane_engine.languages.juel.values import Date, Long, Short, TypedMap, has_key, is_whole, name_type
 
 NO_KEY: Final = object()
 _WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,18}")
@@ -57,9 +58,11 @@ def _read_like(guessed: Any, known: Any) -> Any:
 
 
 def find_key(entries: dict[Any, Any], key: Any, context: Context) -> Any:
-    """Return the key under which a map has an entry for this one, or `NO_KEY`."""
+    """Return the key under which a map has an entry for this one, or `NO_KEY`. Raises `EvaluationError`."""
     if has_key(entries, key):
         return key
+    if type(entries) is TypedMap and type(key) is str:
+        check_not_copied(entries.origins, key, find_classes(context.platform))
     if not context.guesses_classes:
         return NO_KEY
     if is_whole(key) and key in entries:

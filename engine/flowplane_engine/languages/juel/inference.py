@@ -6,8 +6,16 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.feel import Context, EvaluationError
-from flowplane_engine.languages.juel.object_types import ANY, CLASSES, MAX_DEPTH, ObjectType, read_object_type
-from flowplane_engine.languages.juel.values import TypedArray, TypedList, TypedMap, TypedSet, name_type
+from flowplane_engine.languages.juel.object_types import (
+    ANY,
+    CLASSES,
+    LONGS,
+    MAX_DEPTH,
+    ObjectType,
+    mark_origins,
+    read_object_type,
+)
+from flowplane_engine.languages.juel.values import Long, TypedArray, TypedList, TypedMap, TypedSet, name_type
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -18,6 +26,11 @@ _USUAL_CLASSES: Final = {
     "Map": "java.util.LinkedHashMap",
 }
 _EVIDENT: Final = frozenset({"String", "Boolean", "Integer", "Double"})
+# What `LONGS` can describe.
+_PLAIN_TYPES: Final = frozenset({type(None), str, bool, float, Long, TypedList, TypedMap})
+_PLAIN_CLASSES: Final = (ANY.name, _USUAL_CLASSES["List"], _USUAL_CLASSES["Map"])
+# A type has no room to name many more levels of maps.
+_NAMED_LEVELS: Final = 16
 
 
 def infer_type(value: list[Any] | dict[Any, Any], context: Context) -> ObjectType:
@@ -51,10 +64,13 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
         if len(key_types) > 1:
             return None
         keys = (ObjectType(CLASSES[key_types.pop()]),)
-    if item := _infer([item for it in present for _, item in _list_entries(it)], context, depth + 1):
-        return ObjectType(name, (*keys, item))
+    origins = mark_origins({origin for it in present if type(it) is TypedMap for origin in it.origins})
+    items = _list_items(present)
+    names_level = depth < _NAMED_LEVELS or _find_plain_types(items, context) is None
+    if names_level and (item := _infer(items, context, depth + 1)):
+        return ObjectType(name, (*keys, item), origins)
     members = _infer_members(present, context, depth + 1)
-    return None if members is None else ObjectType(name, (*keys, ANY), members)
+    return None if members is None else ObjectType(name, (*keys, ANY), members | origins)
 
 
 def _infer_array(array: ObjectType, values: list[Any], context: Context, depth: int) -> ObjectType | None:
@@ -71,6 +87,44 @@ def _infer_members(collections: list[Any], context: Context, depth: int) -> dict
     for collection in collections:
         for key, item in _list_entries(collection):
             by_key[str(key)].append(item)
+    with_longs = {}
+    others = {}
+    for key, items in by_key.items():
+        plain_types = _find_plain_types(items, context)
+        if plain_types is None:
+            others[key] = items
+        elif Long in plain_types:
+            with_longs[key] = items
+    members = _name_each(others, context, depth)
+    if members is None or not with_longs:
+        return members
+    # An item that has got no member may hold an Integer.
+    longs = LONGS.members if len(members) == len(others) else _name_each(with_longs, context, depth)
+    return None if longs is None else {**members, **longs}
+
+
+def _find_plain_types(values: list[Any], context: Context) -> set[type] | None:
+    """Return the types in these values at any depth, or None if `LONGS` cannot describe them."""
+    found: set[type] = set()
+    while values:
+        context.spend(len(values))
+        found.update(map(type, values))
+        if not found <= _PLAIN_TYPES:
+            return None
+        collections = [it for it in values if isinstance(it, TypedList | TypedMap)]
+        if not all(map(_is_plain_collection, collections)):
+            return None
+        values = _list_items(collections)
+    return found
+
+
+def _is_plain_collection(value: TypedList | TypedMap) -> bool:
+    if isinstance(value, TypedMap) and (value.origins or type(next(iter(value), "")) is not str):
+        return False
+    return _read_class(value).name in _PLAIN_CLASSES
+
+
+def _name_each(by_key: dict[str, list[Any]], context: Context, depth: int) -> dict[str, ObjectType] | None:
     members = {}
     for key, items in by_key.items():
         if all(type(it) is int for it in items):
@@ -86,6 +140,10 @@ def _infer_members(collections: list[Any], context: Context, depth: int) -> dict
         if found.stored_type not in ("", "Double"):
             members[key] = found
     return members
+
+
+def _list_items(collections: list[Any]) -> list[Any]:
+    return [item for it in collections for item in (it.values() if isinstance(it, dict) else it)]
 
 
 def _list_entries(collection: list[Any] | dict[Any, Any]) -> Iterable[tuple[Any, Any]]:

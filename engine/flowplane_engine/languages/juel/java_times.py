@@ -7,7 +7,10 @@ from dataclasses import dataclass
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 SECOND: Final = 10**9
 MINUTE: Final = 60 * SECOND
@@ -31,6 +34,7 @@ _PATTERNS: Final = {
     for kind, pattern in {
         "LocalDate": _DATE,
         "LocalTime": _TIME,
+        "OffsetTime": f"{_TIME}(?P<offset>{_OFFSET})",
         "LocalDateTime": f"{_DATE}T{_TIME}",
         "Instant": f"{_DATE}T{_TIME}(?P<offset>{_OFFSET})",
         "OffsetDateTime": f"{_DATE}T{_TIME}(?P<offset>{_OFFSET})",
@@ -40,7 +44,9 @@ _PATTERNS: Final = {
     }.items()
 }
 TIME_KINDS: Final = tuple(_PATTERNS)
-CONSTANT_KINDS: Final = ("DayOfWeek", "Month", "ZoneOffset", "ZoneRegion")
+CONSTANT_KINDS: Final = ("DayOfWeek", "Month", "ZoneOffset", "ZoneRegion", "Period")
+CLOCK_KINDS: Final = ("LocalTime", "OffsetTime")
+_PERIOD: Final = re.compile(r"P(?=.)(?:(-?\d{1,10})Y)?(?:(-?\d{1,10})M)?(?:(-?\d{1,10})D)?", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +55,7 @@ class JavaTime:
 
     Attributes:
         kind: the name of its class, which is one of `TIME_KINDS`.
-        nanos: what its clock shows, since 1970 began. A LocalTime counts from midnight, and a Duration from zero.
+        nanos: what its clock shows, since 1970 began. A time of day counts from midnight, a Duration from zero.
         offset: the seconds by which that clock is ahead of UTC.
         zone: the region of a ZonedDateTime, unless it has only an offset.
     """
@@ -84,7 +90,10 @@ class JavaTime:
 
 @dataclass(frozen=True, slots=True)
 class Constant:
-    """A day of the week, a month or a zone. `number` counts the first two from 1, and has an offset's seconds."""
+    """A day of the week, a month, a zone or a Period.
+
+    `number` counts the first two from 1, and has an offset's seconds.
+    """
 
     kind: str
     text: str
@@ -103,12 +112,28 @@ def make_offset(seconds: int) -> Constant:
     return Constant("ZoneOffset", text if seconds else "Z", seconds)
 
 
+def make_period(years: int, months: int, days: int = 0) -> Constant:
+    """Return a Period."""
+    parts = ((years, "Y"), (months, "M"), (days, "D"))
+    return Constant("Period", "P" + ("".join(f"{count}{unit}" for count, unit in parts if count) or "0D"))
+
+
+def split_period(text: str) -> list[int]:
+    """Return the years, months and days of a Period. Raises `ValueError`."""
+    found = _PERIOD.fullmatch(text)
+    if found is None:
+        raise ValueError("This is no Period.")
+    return [int(count or 0) for count in found.groups()]
+
+
 def read_constant(kind: str, text: str) -> Constant:
     """Return a value of one of the `CONSTANT_KINDS`. Raises `ValueError`."""
     if kind == "ZoneRegion":
         return Constant(kind, text)
     if kind == "ZoneOffset":
         return make_offset(_read_offset(text))
+    if kind == "Period":
+        return make_period(*split_period(text))
     return Constant(kind, text, (WEEKDAYS if kind == "DayOfWeek" else MONTHS).index(text) + 1)
 
 
@@ -148,6 +173,8 @@ def write_time(time: JavaTime, *, with_seconds: bool = False) -> str:
     if time.kind == "LocalTime":
         return clock
     offset = "" if time.kind == "LocalDateTime" else make_offset(time.offset).text
+    if time.kind == "OffsetTime":
+        return clock + offset
     return f"{day}T{clock}{offset}" + (f"[{time.zone}]" if time.zone else "")
 
 
@@ -162,6 +189,10 @@ def _write_duration(nanos: int) -> str:
 
 def read_numbers(kind: str, numbers: Any) -> JavaTime:
     """Undo `write_numbers`. A Java worker may send a time back in this form. Raises `ValueError`."""
+    if kind == "OffsetTime":
+        if type(numbers) is not list or not numbers or type(numbers[-1]) is not str:
+            raise ValueError(f"This is no {kind}.")
+        return JavaTime(kind, read_numbers("LocalTime", numbers[:-1]).nanos, _read_offset(numbers[-1]))
     if not kind.startswith("Local"):
         if type(numbers) not in (int, Decimal):
             raise ValueError(f"This is no {kind}.")
@@ -179,11 +210,11 @@ def read_numbers(kind: str, numbers: Any) -> JavaTime:
     return read_time(kind, texts.get(kind) or "T".join(texts.values()))
 
 
-def write_numbers(time: JavaTime) -> list[int] | Decimal:
-    """Return the fields of a local date or time, and the seconds of any other value."""
+def write_numbers(time: JavaTime) -> Sequence[int | str] | Decimal:
+    """Return the fields of a local date or of a time of day, and the seconds of any other value."""
     if time.kind == "Duration":
         return Decimal(f"{time.nanos}E-9")
-    if not time.kind.startswith("Local"):
+    if not time.kind.startswith("Local") and time.kind != "OffsetTime":
         # Before 1970 too, the places count forwards from the whole second.
         return Decimal(f"{time.instant // SECOND}.{time.instant % SECOND:09}")
     reading = time.reading
@@ -191,4 +222,6 @@ def write_numbers(time: JavaTime) -> list[int] | Decimal:
     clock = [reading.hour, reading.minute, reading.second, time.nanos % SECOND]
     while len(clock) > 2 and not clock[-1]:
         clock.pop()
+    if time.kind == "OffsetTime":
+        return [*clock, make_offset(time.offset).text]
     return {"LocalDate": day, "LocalTime": clock}.get(time.kind, day + clock)

@@ -3,6 +3,11 @@
 The type of an Object names them as Java does: `java.util.ArrayList<java.lang.Long>`. Java has no such name for items of
 several classes. Braces then give the classes by key or position, as in
 `java.util.HashMap<java.lang.String,java.lang.Object>{"id":java.lang.Long}`. Clients get the name without the braces.
+
+Two members say something about the collection itself:
+
+- `"$longs":java.lang.Long` makes a Long of each whole number in the items that have no member, at any depth.
+- `"$copyOf":java.lang.Class<com.example.Order>` names the classes of the objects whose fields a decision has copied.
 """
 
 from __future__ import annotations
@@ -18,7 +23,7 @@ from flowplane_engine.languages.juel.java_times import CONSTANT_KINDS, TIME_KIND
 from flowplane_engine.languages.variable_types import GUESS_MARK
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
 OBJECT: Final = "Object:"
 # The single values that have no type of their own in Camunda 7, and so are Objects.
@@ -39,6 +44,8 @@ CLASSES: Final = {
 PRIMITIVES: Final = {"Z": "Boolean", "S": "Short", "I": "Integer", "J": "Long", "F": "Float", "D": "Double"}
 MAX_DEPTH: Final = 32
 
+_LONGS_KEY: Final = "$longs"
+_ORIGINS_KEY: Final = "$copyOf"
 _NOT_EVIDENT: Final = {
     **{CLASSES[name]: name for name in ("Short", "Long", "Double", "Date")},
     **{class_name: OBJECT + class_name for class_name in VALUE_CLASSES.values()},
@@ -129,9 +136,16 @@ class ObjectType:
             return _NOT_EVIDENT[self.name]
         return "" if self.has_evident_items and not self.is_set and not self.is_array else OBJECT + self.write()
 
+    @cached_property
+    def origins(self) -> tuple[str, ...]:
+        """The application's classes whose fields a map has."""
+        return tuple(it.name for it in self.members.get(_ORIGINS_KEY, ANY).arguments)
+
     def find_item(self, key: str | int) -> ObjectType:
         """Return the class of the item with a key or a position."""
-        return self.members.get(str(key), self.item) if self.members else self.item
+        if not self.members:
+            return self.item
+        return self.members.get(str(key), LONGS if _LONGS_KEY in self.members else self.item)
 
     def write(self, *, with_members: bool = True) -> str:
         """Return the text that `read_object_type` reads. Without the members, Java reads it too."""
@@ -145,6 +159,15 @@ class ObjectType:
 
 
 ANY: Final = ObjectType("java.lang.Object")
+# Any value whose JSON tells its classes, except that each whole number is a Long.
+LONGS: Final = ObjectType(ANY.name, (), {_LONGS_KEY: ObjectType(CLASSES["Long"])})
+
+
+def mark_origins(class_names: Collection[str]) -> dict[str, ObjectType]:
+    """Return the members that give a map's type its `origins`."""
+    if not class_names:
+        return {}
+    return {_ORIGINS_KEY: ObjectType("java.lang.Class", tuple(map(ObjectType, sorted(class_names))))}
 
 
 @lru_cache(maxsize=1000)

@@ -248,7 +248,7 @@ def _is_less(left: Any, right: Any, context: Context) -> bool:
         return split_uuid(left) < split_uuid(right)
     if types == {JavaTime} and left.kind == right.kind:
         return bool(left.rank < right.rank)
-    if types == {Constant} and left.kind == right.kind != "ZoneRegion":
+    if types == {Constant} and left.kind == right.kind and left.kind not in ("ZoneRegion", "Period"):
         # An eastern offset comes first, as its clocks do.
         return bool(left.number > right.number if left.kind == "ZoneOffset" else left.number < right.number)
     raise EvaluationError(f"the types {name_type(left)} and {name_type(right)} cannot be compared")

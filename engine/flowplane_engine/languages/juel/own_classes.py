@@ -17,7 +17,7 @@ from flowplane_engine.languages.juel.object_types import ANY, CLASSES, ObjectTyp
 from flowplane_engine.languages.juel.source_types import is_primitive, read_type
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
 
 VARIABLE_NAME: Final = "JAVA_CLASSES"
 # The declarations of each class's fields, as a team has written them. An earlier release may have stored any value.
@@ -121,6 +121,17 @@ def check_absent(owner: ObjectType, name: str, classes: OwnClasses, advice: str 
         )
 
 
+def check_not_copied(origins: Iterable[str], name: str, classes: OwnClasses) -> None:
+    """Raise `EvaluationError` for a key that the copy of an object lacks, unless its class has no such property."""
+    for origin in origins if are_declared(classes) else ():
+        if not is_no_property(ObjectType(origin), name, classes):
+            raise EvaluationError(
+                f"a decision has made this map from an object of {origin[:100]}, whose JSON had no {name[:100]!r}. If "
+                f"that is a field, declare its initial value in {VARIABLE_NAME}, and evaluate the decision again or "
+                f'add the entry to the variable. If the class has no such field, declare "{name[:100]}": null'
+            )
+
+
 def list_undeclared(fields: Mapping[str, Any], owner: ObjectType, classes: OwnClasses, *, is_whole: bool) -> list[str]:
     """Return those of an object's fields that need a declaration, and have none.
 
@@ -170,14 +181,14 @@ def refuse_field(owner: ObjectType, name: str, field: ObjectType) -> EvaluationE
     )
 
 
-def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str]]:
+def describe_classes(classes: OwnClasses) -> dict[str, dict[str, str | None]]:
     """Return the declarations with the names that an `objectTypeName` has. A primitive type keeps its own name."""
-    described: dict[str, dict[str, str]] = {}
+    described: dict[str, dict[str, str | None]] = {}
     for class_name, fields in classes.items():
         if type(fields) is not dict:
             continue
         owner = ObjectType(class_name)
-        described[class_name] = {}
+        described[class_name] = {name: None for name in fields if is_no_property(owner, name, classes)}
         for name in fields:
             declaration = find_declaration(owner, name, classes)
             if declaration and (found := read_type(declaration.type_text)):

@@ -18,7 +18,9 @@ from flowplane_engine.languages.juel.inference import infer_type
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import from_millis, read_iso, write_iso
 from flowplane_engine.languages.juel.object_types import (
+    ANY,
     CLASSES,
+    LONGS,
     OBJECT,
     VALUE_CLASSES,
     ObjectType,
@@ -40,6 +42,7 @@ from flowplane_engine.languages.juel.values import (
     TypedMap,
     TypedSet,
     TypedValue,
+    fits,
     name_type,
 )
 from flowplane_engine.languages.variable_json import join, split_list
@@ -62,6 +65,12 @@ _TYPES_BY_FIRST_BYTE: Final = {
     b"n": "Null",
     b"[": _OBJECTS["List"],
     b"{": _OBJECTS["Map"],
+}
+_TYPES_WITH_LONGS: Final = {
+    "Integer": "Long",
+    _OBJECTS["List"]: OBJECT + ObjectType("java.util.ArrayList", (ANY,), LONGS.members).write(),
+    _OBJECTS["Map"]: OBJECT
+    + ObjectType("java.util.LinkedHashMap", (ObjectType(CLASSES["String"]), ANY), LONGS.members).write(),
 }
 _NUMBERS: Final = {"Long": Long, "Short": Short, "Double": float}
 # The types of single values that JSON suggests, although an application's class may declare another.
@@ -106,6 +115,8 @@ def list_items(collection: Stored) -> list[Stored]:
 
 def type_item(json: bytes, known: ObjectType) -> Stored:
     """Return a part of a collection or of an object as a variable would hold it."""
+    if known is LONGS:
+        return Stored(json, _TYPES_WITH_LONGS.get(type_of(json), ""))
     if known.is_own_class and json[:1] not in b"[{":
         # An enum is its name.
         return Stored(json)
@@ -166,7 +177,8 @@ def _apply_type(value: Any, stored_type: str) -> Any:
     if stored_type == SPIN_LIST and type(value) is list:
         return TypedList([_apply_type(item, "Json") for item in value], stored_type)
     if type(value) is dict:
-        return TypedMap(_apply_to_entries(value, read_object_type(stored_type)), stored_type)
+        known = read_object_type(stored_type)
+        return TypedMap(_apply_to_entries(value, known), stored_type, known.origins)
     if type(value) is list:
         known = read_object_type(stored_type)
         if not known.has_evident_items:
@@ -189,12 +201,22 @@ def _apply_to_entries(entries: dict[str, Any], known: ObjectType) -> dict[Any, A
 
 def _apply_to_item(item: Any, known: ObjectType) -> Any:
     """A change through another interface keeps a collection's type, so an item may no longer fit its class."""
+    if known is LONGS:
+        return _read_longs(item)
     if isinstance(item, list | dict) and not known.stored_type.startswith(OBJECT):
         return item
     try:
         return _apply_type(item, known.stored_type)
     except ValueError, OverflowError:
         return item
+
+
+def _read_longs(value: Any) -> Any:
+    if type(value) is list:
+        return TypedList([_read_longs(item) for item in value])
+    if type(value) is dict:
+        return TypedMap({key: _read_longs(item) for key, item in value.items()})
+    return Long(value) if type(value) is int and fits(value, 64) else value
 
 
 def store(value: Any, context: Context) -> Stored:

@@ -62,11 +62,16 @@ class TypedArray(TypedList):
 
 
 class TypedMap(dict[Any, Any]):
-    """A map or an object that keeps its Java classes as a `TypedList` does. All its keys have one type."""
+    """A map or an object that keeps its Java classes as a `TypedList` does. All its keys have one type.
 
-    def __init__(self, entries: dict[Any, Any], stored_type: str = "") -> None:
+    Attributes:
+        origins: the application's classes from whose objects a decision has made this map.
+    """
+
+    def __init__(self, entries: dict[Any, Any], stored_type: str = "", origins: tuple[str, ...] = ()) -> None:
         super().__init__(entries)
         self.stored_type = stored_type
+        self.origins = origins
 
 
 @dataclass(frozen=True, slots=True)

@@ -214,22 +214,22 @@ EXAMPLES = {
         with_input("${execution.getVariableLocalTyped('v').toString()}"),
         with_input("${name.concat(execution.getVariableTyped('v'))}"),
     ],
-    Decisions.TIME_AS_TEXT: [
-        decisions(table("it", "a", {"b": "string"}, [["", 'time("10:00:00")']])),
-        decisions(table("it", "a", {"b": "string"}, [["", 'duration("P1D")']])),
-        decisions(table("it", "time(a)", {"b": "integer"}, [['"10:00"', "1"]], source_type="string")),
-    ],
     Decisions.OFFSET_OF_TEXT: [
         decisions(table("it", "a", {"b": "integer"}, [["", "1"]], source_type="date")),
         decisions(table("it", '"2030-01-01T08:00:00Z"', {"b": "integer"}, [["", "1"]], source_type="date")),
     ],
-    Decisions.UNTYPED_OUTPUT: [
-        decisions(literal("it", "wait", 'duration("P1D")')),
-        decisions(literal("it", "limits", "{until: now()}")),
-    ],
     Decisions.WRITTEN_CONTEXT: [
         decisions(literal("it", "known", "{id: 7} in items")),
         decisions(literal("it", "known", "list contains(items, {id: 7})")),
+    ],
+    Decisions.FURTHER_FUNCTION: [
+        decisions(literal("it", "text", "to json(amounts)")),
+        decisions(literal("it", "sorted", "sort(concatenate([3, 1], amounts))")),
+        decisions(literal("it", "whole", "round half up(max(a, b))")),
+    ],
+    Decisions.SEARCH_OF_INPUT: [
+        decisions(table("it", "tags", {"b": "integer"}, [['"a" in ?', "1"]])),
+        decisions(table("it", "tags", {"b": "integer"}, [['not("a" in cellInput)', "1"]])),
     ],
     Decisions.STRING_OF_DOUBLE: [decisions(literal("it", "text", "string(amount * 3)"))],
     Decisions.ORDER_OF_ENTRIES: [decisions(literal("it", "first", "get entries(limits)[1]"))],

@@ -232,15 +232,46 @@ def test_a_guessed_field_in_a_decisions_result_is_still_guessed(classes):
     assert decide("order", "longs.contains(it.id) and it.id.equals(longs.size() * 7)", SEVEN, classes) is True
 
 
-@pytest.mark.parametrize("classes", [None, DECLARED], ids=["undeclared", "declared"])
-@pytest.mark.parametrize("count", [35, 36, 37, 38, 200, 60_000])
-def test_a_result_with_more_longs_than_a_type_can_name_is_guessed(count, classes):
-    limits = {f"limit{number}": 7 for number in range(count)} | {"name": "Ada"}
-    formula = "if order.id = 7 then limits else null"
+@pytest.mark.parametrize("shape", ["singleResult", "resultList"])
+@pytest.mark.parametrize("count", [2, 40, 60_000])
+def test_each_whole_number_of_a_mixed_result_is_a_long(count, shape):
+    limits = {f"limit{number}": 7 for number in range(count)} | {"name": "Ada", "inner": [{"id": 7}, 7.5]}
+    found = "it.result" if shape == "singleResult" else "it[0].result"
+    checks = f"{found}.limit1.equals(7) and {found}.inner[0].id.equals(7)"
+    checks += f" and !integers.contains({found}.limit1) and {found}.day.year == 2030"
+    variables = {"limits": limits, "integers": [7]}
 
-    found = decide(formula, "longs.contains(it[0].result.limit9)", SEVEN | {"limits": limits}, classes, "resultList")
+    assert decide('context put(limits, "day", date("2030-01-08"))', checks, variables, shape=shape) is True
 
-    assert found is True
+
+def test_a_long_list_of_longs_names_its_class_for_a_worker():
+    task = node(
+        "businessRuleTask", "decide", c_decisionRef="it", c_resultVariable="it", c_mapDecisionResult="singleEntry"
+    )
+    scenario = Camunda7(line(task, external("work")), decisions(literal("it", "result", "ids")))
+    ids = list(range(100_000))
+
+    scenario.start({"ids": ids})
+
+    (job,) = scenario.all_jobs()
+    assert scenario.job_variables(job)["it"] == (ids, "Object:java.util.ArrayList<java.lang.Long>")
+
+
+def test_a_result_is_guessed_while_nobody_has_declared_its_objects():
+    assert decide("[order]", "integers.contains(it[0].id)", SEVEN | {"integers": [7]}) is True
+
+
+def test_a_declaration_of_null_ends_the_incident_about_a_copy():
+    assert '"currency": null' in decide("order", "empty it.currency", SEVEN, DECLARED)
+    assert decide("order", "empty it.currency", SEVEN, {ORDER: DECLARED[ORDER] | {"currency": None}}) is True
+
+
+def test_a_field_that_is_declared_after_its_object_was_copied_is_not_null():
+    copy = {"id": 7}, f'Object:java.util.LinkedHashMap{{"$copyOf":java.lang.Class<{ORDER}>}}'
+
+    message = decide("1", "copy.currency", {"copy": copy}, {ORDER: {"id": "long", "currency": 'String = "EUR"'}})
+
+    assert "evaluate the decision again or add the entry to the variable" in message
 
 
 @pytest.mark.parametrize("formula", ["{overdue: [order][overdue]}", "for overdue in [false] return [order][overdue]"])
@@ -248,15 +279,15 @@ def test_a_name_that_the_expression_defines_may_be_a_getter_in_a_filter(formula)
     assert '"overdue": null' in decide(formula, "it", SEVEN, DECLARED)
 
 
-@pytest.mark.parametrize("formula", ["[10 ** 400]", "[deep]"])
-def test_a_result_that_java_cannot_hold_keeps_its_json(formula):
+def test_a_deep_result_keeps_its_longs():
     deep = json.loads('{"a":' * 290 + "7" + "}" * 290)
 
-    assert decide(formula, "true", {"deep": deep}) is True
+    assert decide("[deep]", f"longs.contains(it[0]{'.a' * 20}.size() * 7)", {"deep": deep}) is True
 
 
-def test_a_number_that_java_cannot_hold_gives_an_incident_beside_a_declared_object():
-    assert "a number beyond a Double" in decide("[order, huge]", "it", SEVEN | {"huge": 10**400}, DECLARED)
+@pytest.mark.parametrize("formula", ["10 ** 400", "[order, huge]"])
+def test_a_number_that_java_cannot_hold_gives_an_incident(formula):
+    assert "beyond the range of a Double" in decide(formula, "it", SEVEN | {"huge": 10**400}, DECLARED)
 
 
 def test_a_search_for_a_list_of_objects_gives_an_incident():

@@ -48,6 +48,8 @@ RESULTS = {
         "value.plusDays(218).toString()": "2027-10-31T02:30+01:00[Europe/Berlin]",
         "value.plusDays(217).plusDays(1).toString()": "2027-10-31T02:30+02:00[Europe/Berlin]",
     },
+    "Period.of(1, -14, 3)": {"value.toString()": "P1Y-14M3D", "value.months": -14},
+    'OffsetTime.parse("10:00+01:00")': {"value.toString()": "10:00+01:00", "value.equals(value.toString())": False},
     'new String[] {"a", "b"}': {"value[1]": "b", "empty value": False},
     '"a text"': {"value.length()": 6},
     'fill(new HashSet<>(500), new BigDecimal("1.5"), new BigDecimal("2.5"), new BigDecimal("7"))': {
@@ -56,7 +58,7 @@ RESULTS = {
     },
 }
 REFUSED = {
-    "Period.ofDays(1)": "holds a value of the class java.time.Period",
+    "Year.of(2027)": "holds a value of the class java.time.Year",
     "(byte) 7": "holds a value of the class java.lang.Byte",
     "new java.sql.Timestamp(0)": "holds a value of the class java.sql.Timestamp",
     "new StringBuilder[] {}": "holds a value of the class java.lang.StringBuilder[]",

@@ -5,7 +5,7 @@ from contextlib import suppress
 import msgspec
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
-from flowplane_engine.languages.dmn.camunda7 import list_rows
+from flowplane_engine.languages.dmn.camunda7_results import list_rows
 from flowplane_engine.languages.dmn.outline import list_variables
 from tests.core.camunda7 import build as camunda7
 from tests.core.scenario import NOON

@@ -107,6 +107,17 @@ def declaring(api, classes=CLASSES):
         api.post(f"{url}/deletion", name="JAVA_CLASSES")
 
 
+@contextmanager
+def redeclaring(api, classes):
+    """Replace the declarations of `declaring` for a while."""
+    url = api.url.replace("/engine-rest", "/view/v1/cluster-variables")
+    api.post(url, name="JAVA_CLASSES", value=json.dumps(classes))
+    try:
+        yield
+    finally:
+        api.post(url, name="JAVA_CLASSES", value=json.dumps(CLASSES))
+
+
 def deploy(api, name, *elements):
     api.deploy(line(*elements).replace(b'id="process"', f'id="{name}"'.encode()))
 

@@ -16,7 +16,7 @@ def theirs():
 
 
 def evaluate(api, decision_id, variables):
-    """Return only the values. That an output without a declared type gets one is a documented difference."""
+    """Return only the values. Camunda 7 names no type for an output that declares none."""
     rows = api.post(f"decision-definition/key/{decision_id}/evaluate", variables=values(**variables))
     return [{name: output["value"] for name, output in row.items()} for row in rows]
 

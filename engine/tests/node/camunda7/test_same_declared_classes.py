@@ -4,6 +4,7 @@ import pytest
 from tests.core.camunda7.build import decisions, literal, node, parameters, repeat, table, tag
 from tests.node.camunda7.client import typed
 from tests.node.camunda7.own_classes import (
+    CLASSES,
     DUE_MS,
     INVOICE,
     INVOICE_CLASS,
@@ -14,6 +15,7 @@ from tests.node.camunda7.own_classes import (
     java,
     list_of,
     read,
+    redeclaring,
     show,
 )
 
@@ -147,8 +149,8 @@ def decide(api, name, decision, *required, shown="result", variables=WITH_INVOIC
         "invoice.seven = null",
         "count(invoices[item.id = 7]) = 1",
         'string(decimal(invoice.parts[1].rate + 2, 2)) = "2.00"',
-        'context put(invoice, "note", 1).partCount = null',
-        "context merge(invoice, {note: 1}).partCount = null",
+        'context put(invoice, "note", 1).seven = null',
+        "context merge(invoice, {note: 1}).seven = null",
         'not(list contains(get entries(invoice).key, "partCount"))',
         'invoice.address = {country: "DE"}',
     ],
@@ -203,7 +205,7 @@ DUE = TEXTS["invoice.due"]
 RESULTS = [
     ("[7]", "result.contains(seven)", "true"),
     ('{ids: [7], name: "Ada", share: 7.5}', "longs.contains(result.ids[0])", "true"),
-    ("invoice", "result.partCount", ""),
+    ("invoice", "result.seven", ""),
     ("invoice", "result.due", DUE),
     ("invoice", "longs.contains(result.id)", "true"),
     ("invoice", "longs.contains(result.count)", "false"),
@@ -258,6 +260,42 @@ def test_an_aggregation_computes_with_doubles_if_it_has_a_fraction(api, name, ag
     decision = table(name, "1", {"result": type_ref}, rules, hitPolicy="COLLECT", aggregation=aggregation)
 
     assert decide(api, name, decision) == [f"is {expected}"]
+
+
+# Its declaration and the JSON of its objects both lack the field `currency`.
+INCOMPLETE = CLASSES | {INVOICE_CLASS: {key: it for key, it in CLASSES[INVOICE_CLASS].items() if key != "currency"}}
+
+
+@pytest.mark.parametrize(
+    ("formula", "shown", "later"),
+    [
+        ("invoices[price > 1]", "result[0].currency", ""),
+        ("invoice", "result.get('currency')", ""),
+        ("invoice", "result.containsKey('currency') ? 'EUR' : ''", ""),
+        ('{first: context put(invoice, "note", 1 / 3)}', "result.first.currency", ""),
+        ('context put(invoice, "note", 1).currency', "result", ""),
+        ("context merge({note: 1}, invoice).currency", "result", ""),
+        ("invoices", "second", "result[1].currency"),
+        ("invoices", "second", 'if count(result[currency = "EUR"]) = 1 then "EUR" else ""'),
+        ("invoices", "second[0].currency", "reverse(result)"),
+    ],
+)
+def test_a_copy_gives_an_incident_for_a_field_that_nobody_has_declared(api, ours, name, formula, shown, later):
+    api.deploy(decisions(literal(name, "result", formula), literal(f"{name}b", "second", later or "1")), "rules.dmn")
+    tasks = [
+        node(
+            "businessRuleTask", variable, c_decisionRef=it, c_resultVariable=variable, c_mapDecisionResult="singleEntry"
+        )
+        for it, variable in ((name, "result"), (f"{name}b", "second"))
+    ]
+
+    with redeclaring(ours, INCOMPLETE):
+        names = read(api, name, *tasks, show(shown))
+
+    if api is ours:
+        assert 'declare "currency": null' in read_incident(ours, name)
+    else:
+        assert names == ["is EUR"]
 
 
 def test_an_object_inside_a_result_keeps_its_class(api, ours, name):

@@ -86,31 +86,17 @@ def test_a_warned_model_runs_differently(ours, theirs, name, row):
     assert (play(ours, name, file, completed), play(theirs, name, file, completed)) == (here, there)
 
 
-@pytest.mark.parametrize(
-    ("row", "kind", "warned", "here", "there", "way_out"),
-    [
-        (Decisions.TIME_AS_TEXT, "string", 'time("10:00:00")', "10:00:00", "10:00", 'string(time("10:00:00"))'),
-        (Decisions.TIME_AS_TEXT, "string", 'duration("P1D")', "P1D", "PT24H", 'string(duration("P1D"))'),
-        (
-            Decisions.OFFSET_OF_TEXT,
-            "date",
-            '"2027-01-01T10:00:00Z"',
-            "2027-01-01T10:00:00.000+0000",
-            "2027-01-01T09:00:00.000+0000",
-            '"2027-01-01T10:00:00"',
-        ),
-    ],
-    ids=["time", "duration", "offset"],
-)
-def test_a_warned_decision_gives_another_result(ours, theirs, name, row, kind, warned, here, there, way_out):
+def test_a_warned_offset_gives_another_date(ours, theirs, name):
     def decide(api, formula):
-        deployed = api.deploy(decisions(table(name, "1", {"result": kind}, [["", formula]])), "model.dmn")
-        is_warned = any(row.value.warning.rpartition("}")[2] in it["message"] for it in deployed.get("warnings", ()))
+        deployed = api.deploy(decisions(table(name, "1", {"result": "date"}, [["", formula]])), "model.dmn")
+        warning = Decisions.OFFSET_OF_TEXT.value.warning.rpartition("}")[2]
+        is_warned = any(warning in it["message"] for it in deployed.get("warnings", ()))
         (found,) = api.post(f"decision-definition/key/{name}/evaluate", variables={})
         return found["result"]["value"], is_warned
 
-    assert (decide(ours, warned), decide(theirs, warned)) == ((here, True), (there, False))
-    assert decide(ours, way_out) == decide(theirs, way_out)
+    assert decide(ours, '"2027-01-01T10:00:00Z"') == ("2027-01-01T10:00:00.000+0000", True)
+    assert decide(theirs, '"2027-01-01T10:00:00Z"') == ("2027-01-01T09:00:00.000+0000", False)
+    assert decide(ours, '"2027-01-01T10:00:00"') == decide(theirs, '"2027-01-01T10:00:00"')
 
 
 def test_subprocesses_keep_the_local_variables_of_paths_apart(ours, theirs, name):

@@ -2,6 +2,7 @@ package camunda7;
 
 import com.fasterxml.jackson.annotation.JsonIgnore;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.datatype.jsr310.JavaTimeModule;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
@@ -140,7 +141,7 @@ public class Server {
 
   /** Writes a value in Java's serialization as JSON, so that a test can compare it with a node's. */
   public static class Decoder extends HttpServlet {
-    private final ObjectMapper mapper = new ObjectMapper();
+    private final ObjectMapper mapper = new ObjectMapper().registerModule(new JavaTimeModule());
 
     @Override
     protected void doPost(HttpServletRequest request, HttpServletResponse response) throws IOException {

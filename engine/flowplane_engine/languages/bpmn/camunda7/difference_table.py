@@ -343,8 +343,8 @@ class Expressions(Difference):
     OWN_CLASSES = Unwarned(
         "An Object of your own class has no methods.",
         "Its properties are those of its JSON and its declared initial values. Reading any other gives an incident, "
-        "and so does a call of the object's `equals` or `toString`. An enum in it is the text of its name, also for "
-        "a worker, and so equals that text.",
+        "also in a map that a decision has made of it, and so does a call of the object's `equals` or `toString`. "
+        "An enum in it is the text of its name, also for a worker, and so equals that text.",
         reason=_DEPENDS_ON_VALUES,
     )
     UNDECLARED_CLASSES = Warned(
@@ -408,14 +408,6 @@ class Expressions(Difference):
 class Decisions(Difference):
     """Decisions."""
 
-    UNTYPED_OUTPUT = Warned(
-        "An output in FEEL without a type gets the type that fits its value.",
-        "A date and time is a Date, a BigDecimal is a Double or a Long, and a duration or a day is a text. "
-        "Inside a list or a context, each kind of time is a text.",
-        place="a decision in which such an output makes a time or a duration",
-        warning="gives a time or a duration in the output {name}, which has no type. It becomes a Date or a text, "
-        "and has another class in Camunda 7",
-    )
     WORD_CHARACTERS = Warned(
         r"`\w` matches the letters of all alphabets,",
         "and not only those of English.",
@@ -429,19 +421,20 @@ class Decisions(Difference):
         warning="may search a list for a context that it has written itself, which Camunda 7 does not find: "
         "compare each item with = instead, which is the same in both",
     )
+    SEARCH_OF_INPUT = Warned(
+        '`"a" in ?` searches the input of its cell,',
+        "and so does a search in the input variable, such as `cellInput`. In Camunda 7, these names stand for the "
+        "left side of `in` there, so the result does not depend on the input. `? in true` differs too.",
+        place="a decision with such a search",
+        warning="searches the input of a cell with in, which works here, but not in Camunda 7: "
+        "write list contains(?, value), which is the same in both",
+    )
     ORDER_OF_ENTRIES = Warned(
         "A context keeps the order of its entries,",
         "also as a result or a text. In Camunda 7, hash codes decide the order of more than four entries.",
         place="a decision that calls `get entries`",
         warning="calls get entries(), whose order differs in Camunda 7 for more than four entries: "
         "sort the entries if their order matters",
-    )
-    MANY_LONGS = Unwarned(
-        "The whole numbers inside a large list or context of a result have "
-        "[guessed classes](../build/camunda7-classes.md#guessed-classes).",
-        "That is a result of more than 100 kB, or with more than about 35 of them among other values. JUEL compares "
-        "them as Longs or Integers, as the other value needs, and a worker gets Integers where they fit.",
-        reason=_DEPENDS_ON_VALUES,
     )
     STRING_OF_DOUBLE = Warned(
         "`string()` writes a Double without needless zeros and without an exponent,",
@@ -450,9 +443,17 @@ class Decisions(Difference):
         warning="calls string(), which writes the Double 2.0 as 2, unlike in Camunda 7: "
         "write string(decimal(amount, 2)) for a Double, which is the same in both",
     )
-    SINGLE_VALUE = Unwarned(
-        "A single value in place of a list counts as a list of one,",
-        "so `count(5)` is 1 and not null.",
+    FURTHER_FUNCTION = Warned(
+        "FEEL has functions that Camunda 7 lacks,",
+        "and for which it gives null: `cycle`, `from base64`, `from json`, `fromAi`, `is`, `list replace`, `range` and "
+        "`to json`. So it does for `sort` without a function, and for `round up` and its relatives without a scale.",
+        place="a decision with such a call",
+        warning="calls {name}() in a way that works here, and gives null in Camunda 7: check the decision's results",
+    )
+    FURTHER_ARGUMENTS = Unwarned(
+        "FEEL accepts more types than Camunda 7, which fails with null.",
+        "A single value in place of a list counts as a list of one, so `count(5)` is 1. Durations have a `sum` and can "
+        "be negated, a range is a value, and `date`, `time` and `date and time` convert each other's texts and values.",
         reason=_DEPENDS_ON_VALUES,
     )
     JAVA_OBJECT = Unwarned(
@@ -461,13 +462,6 @@ class Decisions(Difference):
         "in `tags.size`. Store such a value as a list or a text, or read it with JUEL. As a whole input or output, and "
         "in a comparison with a constant, it is an empty context in both engines.",
         reason="it depends on the values of variables, and the incident shows it",
-    )
-    TIME_AS_TEXT = Warned(
-        "A time or a duration in a column of the type `string` is written as FEEL writes it,",
-        "such as `10:00:00` and `P1D`. Camunda 7 writes these as Java does: `10:00` and `PT24H`.",
-        place="a decision in which such a column makes a time or a duration",
-        warning="turns a time or a duration into a text in the column {name}, such as 10:00:00 or P1D, where Camunda 7 "
-        "has 10:00 or PT24H: put it into string(), which is the same in both",
     )
     OFFSET_OF_TEXT = Warned(
         "A text in a column of the type `date` keeps its offset.",
@@ -478,7 +472,7 @@ class Decisions(Difference):
     )
     DETAILS_OF_VALUES = Unwarned(
         "An emoji has the length 1,",
-        "and seconds keep their fractions.",
+        "and the difference of two times has whole milliseconds.",
         reason=_DEPENDS_ON_VALUES,
     )
     REFUSED_FEEL = Unwarned(

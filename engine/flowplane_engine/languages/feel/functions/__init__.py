@@ -2,6 +2,7 @@
 
 from flowplane_engine.languages.feel.functions import (
     aggregates,
+    camunda7,
     contexts,
     dates,
     general,
@@ -16,6 +17,7 @@ from flowplane_engine.languages.feel.functions.registry import FUNCTIONS, compil
 __all__ = [
     "FUNCTIONS",
     "aggregates",
+    "camunda7",
     "compile_call",
     "contexts",
     "dates",

@@ -70,12 +70,20 @@ class Builtin(NamedTuple):
 FUNCTIONS: dict[str, list[Builtin]] = {}
 """The signatures of each built-in function."""
 
+# Those that a decision of Camunda 7 tries first.
+_CAMUNDA7_FUNCTIONS: dict[str, list[Builtin]] = {}
+
 _SIGNATURE = re.compile(r"(?P<name>[a-zA-Z0-9 ]+)\((?P<parameters>.*)\)")
 _PARAMETER = re.compile(r"(?P<repeated>\.\.\.)?(?P<name>[\w ]+)(?P<optional>\?)?: (?P<types>[\w |]+)")
 
 
 def builtin[Run: Callable[..., Any]](
-    signature: str, *, takes_context: bool = False, takes_items: bool = False, is_recent: bool = False
+    signature: str,
+    *,
+    takes_context: bool = False,
+    takes_items: bool = False,
+    is_recent: bool = False,
+    is_camunda7: bool = False,
 ) -> Callable[[Run], Run]:
     """Register a function for expressions under a signature such as `substring(string: string, length?: number)`.
 
@@ -93,7 +101,8 @@ def builtin[Run: Callable[..., Any]](
         parameters.append(Parameter(part["name"], types, bool(part["optional"]), bool(part["repeated"])))
 
     def register(run: Run) -> Run:
-        FUNCTIONS.setdefault(found["name"], []).append(
+        functions = _CAMUNDA7_FUNCTIONS if is_camunda7 else FUNCTIONS
+        functions.setdefault(found["name"], []).append(
             Builtin(signature, run, parameters, takes_context, takes_items, is_recent)
         )
         return run
@@ -101,7 +110,9 @@ def builtin[Run: Callable[..., Any]](
     return register
 
 
-def compile_call(name: str, arguments: list[Evaluate], names: list[str], location: str) -> Evaluate:
+def compile_call(
+    name: str, arguments: list[Evaluate], names: list[str], location: str, *, is_camunda7: bool
+) -> Evaluate:
     """Compile the call of a built-in function.
 
     Raises:
@@ -111,7 +122,8 @@ def compile_call(name: str, arguments: list[Evaluate], names: list[str], locatio
     if builtins[0].takes_items and len(arguments) > 1 and not names:
         items = arguments
         arguments = [lambda frame: [item(frame) for item in items]]
-    fitting = [builtin for builtin in builtins if builtin.accepts(len(arguments), names)]
+    preferred = _CAMUNDA7_FUNCTIONS.get(name, []) if is_camunda7 else []
+    fitting = [builtin for builtin in preferred + builtins if builtin.accepts(len(arguments), names)]
     if not fitting:
         raise ValueError(f"the function is {' or '.join([builtin.signature for builtin in builtins])}")
     if name in _NULL_TESTS:

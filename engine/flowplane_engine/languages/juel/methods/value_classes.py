@@ -21,6 +21,7 @@ from flowplane_engine.languages.juel.java_times import (
     JavaTime,
     count_nanos,
     make_offset,
+    split_period,
 )
 from flowplane_engine.languages.juel.methods.table import METHODS, call, define
 from flowplane_engine.languages.juel.moments import to_millis
@@ -121,15 +122,15 @@ define(
 )
 define("LocalDate", {"isLeapYear()": lambda _, time: calendar.isleap(time.reading.year)})
 define(
-    _CLOCKS,
+    f"{_CLOCKS} OffsetTime",
     {
         "getHour()": lambda _, time: time.reading.hour,
         "getMinute()": lambda _, time: time.reading.minute,
         "getSecond()": lambda _, time: time.reading.second,
     },
 )
-define(f"{_CLOCKS} Instant Duration", {"getNano()": lambda _, time: time.nanos % SECOND})
-define("OffsetDateTime ZonedDateTime", {"getOffset()": lambda _, time: make_offset(time.offset)})
+define(f"{_CLOCKS} OffsetTime Instant Duration", {"getNano()": lambda _, time: time.nanos % SECOND})
+define("OffsetTime OffsetDateTime ZonedDateTime", {"getOffset()": lambda _, time: make_offset(time.offset)})
 define("ZonedDateTime", {"getZone()": _get_zone})
 define("Instant", {"getEpochSecond()": lambda _, time: Long(time.nanos // SECOND)})
 define(
@@ -138,6 +139,14 @@ define(
         "getSeconds()": lambda _, time: Long(time.nanos // SECOND),
         "isZero()": lambda _, time: time.nanos == 0,
         "isNegative()": lambda _, time: time.nanos < 0,
+    },
+)
+define(
+    "Period",
+    {
+        "getYears()": lambda _, period: split_period(period.text)[0],
+        "getMonths()": lambda _, period: split_period(period.text)[1],
+        "getDays()": lambda _, period: split_period(period.text)[2],
     },
 )
 define("DayOfWeek Month", {"getValue()": lambda _, constant: constant.number})

@@ -11,7 +11,7 @@ from flowplane_engine.core.tables.camunda7_ids import name_definition, name_exec
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.core.variables.values import select, visible_json
-from flowplane_engine.languages.dmn.camunda7 import list_rows
+from flowplane_engine.languages.dmn.camunda7_results import list_rows
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.gateway.calls.camunda7 import NO_CONTENT, evaluate_camunda7, run_camunda7, start_camunda7

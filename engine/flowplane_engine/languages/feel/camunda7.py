@@ -1,0 +1,156 @@
+"""Where the FEEL of Camunda 7's decisions has another result than the standard. Its functions are with the others."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.languages.feel import arithmetic, temporal_arithmetic
+from flowplane_engine.languages.feel.arithmetic import NUMBER_TYPES, Number
+from flowplane_engine.languages.feel.context import Context, Evaluate, Frame, Scope
+from flowplane_engine.languages.feel.days import MILLISECOND
+from flowplane_engine.languages.feel.errors import OperationError
+from flowplane_engine.languages.feel.temporal import MonthsDuration, Temporal, TimeDuration
+from flowplane_engine.languages.feel.tokens import read_tokens
+from flowplane_engine.languages.feel.values import ORDERED_TYPES, Range, UnaryTest, equals, type_name
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+INPUT: Final = "?"
+
+
+def mark_time[Value](value: Value) -> Value:
+    """Let a time that has just been made behave as Java's does."""
+    if isinstance(value, Temporal):
+        value.is_java = True
+    return value
+
+
+def adapt(evaluate: Evaluate) -> Evaluate:
+    """Wrap a compiled part so that an `OperationError` becomes null, and a time is Java's."""
+
+    def evaluate_or_null(frame: Frame) -> Any:
+        try:
+            return mark_time(evaluate(frame))
+        except OperationError as error:
+            return frame.context.null(str(error))
+
+    return evaluate_or_null
+
+
+def round_to_double(number: Number) -> Number:
+    """Return the nearest Double. Raises `ArithmeticError` beyond their range."""
+    return arithmetic.simplify(Decimal(repr(float(Decimal(number)))))
+
+
+def _multiply(left: Any, right: Any) -> Any:
+    """A duration is multiplied by the whole part of a number."""
+    if isinstance(left, Temporal) and type(right) in NUMBER_TYPES:
+        return arithmetic.multiply(left, int(right))
+    if isinstance(right, Temporal) and type(left) in NUMBER_TYPES:
+        return arithmetic.multiply(int(left), right)
+    return arithmetic.multiply(left, right)
+
+
+def _divide(left: Any, right: Any) -> Any:
+    """Durations are divided in whole months or milliseconds, and their quotient is a whole number."""
+    if not isinstance(left, MonthsDuration | TimeDuration):
+        return arithmetic.divide(left, right)
+    unit = MILLISECOND if type(left) is TimeDuration else 1
+    count = int(arithmetic.divide(left.position, unit))
+    if type(right) in NUMBER_TYPES:
+        return type(left)(unit * int(arithmetic.divide(count, right)))
+    _, divisor = temporal_arithmetic.common_positions(left, right)
+    return int(arithmetic.divide(count, int(arithmetic.divide(divisor, unit))))
+
+
+def _raise(base: Any, exponent: Any) -> Any:
+    if type(base) not in NUMBER_TYPES or type(exponent) not in NUMBER_TYPES:
+        return arithmetic.power(base, exponent)
+    if exponent == 0:
+        return 1
+    result = arithmetic.power(base, exponent)
+    return result if exponent == int(exponent) else round_to_double(result)
+
+
+CALCULATIONS: Final[dict[str, Callable[[Any, Any], Any]]] = {"*": _multiply, "/": _divide, "**": _raise}
+
+
+def make_range(low: Any, high: Any, *, low_included: bool, high_included: bool) -> Range | UnaryTest:
+    """A range may be empty. With ends that have no order, a value passes neither it nor its negation."""
+    if ORDERED_TYPES.get(type(low), "") != type_name(high):
+        return UnaryTest("<", None)
+    return Range(low, high, low_included=low_included, high_included=high_included)
+
+
+def names_input(source: str) -> bool:
+    """Return whether a test reads the value that it tests."""
+    return INPUT in source and any(token.text == INPUT for token in read_tokens(source))
+
+
+def passes(value: Any, result: Any, context: Context, *, is_condition: bool) -> bool | None:
+    """Return whether a value passes a test that has given this result, or None if the types differ."""
+    if is_condition:
+        return result if type(result) is bool else None
+    if result is True:
+        return True
+    if isinstance(result, Range | UnaryTest):
+        try:
+            return result.matches(value, context)
+        except TypeError:
+            return None
+    is_equal = equals(value, result, context)
+    if type(result) is list and not is_equal:
+        context.check_search(value)
+        context.spend(len(result))
+        return any(equals(value, item, context) for item in result)
+    return bool(is_equal) if result is False else is_equal
+
+
+def compile_membership(value: Evaluate, tests: list[tuple[Evaluate, bool]]) -> Evaluate:
+    """Compile `value in (tests)`, which works as a cell does. Each test comes with whether it names its input."""
+
+    def evaluate(frame: Frame) -> bool | None:
+        subject = value(frame)
+        outcome: bool | None = False
+        for test, is_condition in tests:
+            result = test(Scope({INPUT: subject}, frame) if is_condition else frame)
+            has_passed = passes(subject, result, frame.context, is_condition=is_condition)
+            if has_passed:
+                return True
+            if has_passed is None:
+                outcome = None
+        return outcome
+
+    return evaluate
+
+
+def compile_between(value: Evaluate, low: Evaluate, high: Evaluate) -> Evaluate:
+    """Compile `value between low and high`. One end can make it false, although the other has no order."""
+
+    def evaluate(frame: Frame) -> bool | None:
+        subject = value(frame)
+        tests = UnaryTest(">=", low(frame)), UnaryTest("<=", high(frame))
+        outcomes = {passes(subject, test, frame.context, is_condition=False) for test in tests}
+        if False in outcomes:
+            return False
+        return None if None in outcomes else True
+
+    return evaluate
+
+
+def count_through_fractions(source: Evaluate) -> Evaluate:
+    """Wrap the source of a loop, so that a range of numbers need not have whole ends."""
+
+    def evaluate(frame: Frame) -> Any:
+        value = source(frame)
+        ends = {type(value.low), type(value.high)} if type(value) is Range else set()
+        if not ends or ends == {int} or not ends <= NUMBER_TYPES:
+            return value
+        count = int(abs(arithmetic.subtract(value.high, value.low))) + 1
+        frame.context.spend(count)
+        step = 1 if value.low <= value.high else -1
+        return [arithmetic.drop_scale(arithmetic.add(value.low, step * position)) for position in range(count)]
+
+    return evaluate

@@ -1,0 +1,184 @@
+"""FEEL in a decision has the results of Camunda 7.24.0, which must pass these tests too in the suite `servers`."""
+
+import random
+from xml.sax.saxutils import escape
+
+import pytest
+from tests.core.camunda7.build import decisions, literal, node, table
+from tests.node.camunda7.client import new_name
+from tests.node.camunda7.feel_cases import CALLED, OPERATIONS, list_calls, list_operations
+from tests.node.camunda7.own_classes import GIVEN, deploy, read, show
+from tests.seeds import sample
+
+WITH_CAMUNDA7 = pytest.mark.parametrize("api", [pytest.param("camunda7", marks=pytest.mark.servers)], indirect=True)
+UTC = 'date and time("2030-01-08T09:00:00Z")'
+BERLIN = 'date and time("2030-01-08T10:00:00+01:00")'
+VARIABLES = {"day": GIVEN["day"], "later": GIVEN["later"]}
+RESULTS = {
+    f"{UTC} = {BERLIN}": False,
+    f"{UTC} < {BERLIN}": True,
+    f"count(distinct values([{UTC}, {BERLIN}]))": 2,
+    f"day != {UTC}": None,
+    'date and time("2030-01-08T09:00:00.0001") > date and time("2030-01-08T09:00:00")': True,
+    'date and time(day, "Europe/London").hour': 9,
+    'date and time("2030-01-08T09:00:00.5").second': 0,
+    'duration("-PT1.5S").seconds': -2,
+    'duration("P1D") * 2.5 = duration("P2D")': True,
+    'duration("PT36H") / duration("P1D")': 1,
+    'duration("PT1S") / 3 = duration("PT0.333S")': True,
+    'duration("pt1h").hours': 1,
+    "5 between missing and 3": False,
+    'not(5 in ["a"])': True,
+    "5 in (1, ? > 3)": True,
+    "5 in ([1, 2], [5])": True,
+    "for i in 1..2.5 return i": [1, 2],
+    "0 ** 0": 1,
+    "sqrt(2) * sqrt(2) = 2": False,
+    'number("1.000", ".")': 1000,
+    'substring("abc", 0)': "",
+    'split("ab", "")': ["a", "b", ""],
+    'matches("A", "a", "iu")': True,
+}
+# The class and the text of what each formula gives to Java.
+IN_JAVA = {
+    "day": ("LocalDateTime", "2030-01-01T09:00"),
+    "later - day": ("Duration", "PT30M"),
+    'date("2030-01-08")': ("LocalDate", "2030-01-08"),
+    'time("10:00:00")': ("LocalTime", "10:00"),
+    'time("10:00:01.5+01:00")': ("OffsetTime", "10:00:01.500+01:00"),
+    'date and time("2030-07-08T09:00:00@Europe/Berlin")': ("ZonedDateTime", "2030-07-08T09:00+02:00[Europe/Berlin]"),
+    'duration("-P1DT30M")': ("Duration", "PT-24H-30M"),
+    'duration("P14M")': ("Period", "P1Y2M"),
+    'duration("P0M")': ("Period", "P0D"),
+    "[day, 1]": ("", "[2030-01-01T09:00, 1]"),
+    "0.00001": ("", "1.0E-5"),
+    "10 ** 30": ("", "1.0E30"),
+    "1 / 3": ("", "0.3333333333333333"),
+}
+
+
+def evaluate(api, name, *content):
+    api.deploy(decisions(*content).replace(b' typeRef=""', b""), "rules.dmn")
+    rows = api.post(f"decision-definition/key/{name}/evaluate", variables=VARIABLES)
+    return [row["result"]["value"] for row in rows]
+
+
+def test_an_expression_has_the_same_result(api, name):
+    (found,) = evaluate(api, name, literal(name, "result", f"[{', '.join(RESULTS)}]"))
+
+    assert dict(zip(RESULTS, found, strict=True)) == RESULTS
+
+
+@pytest.mark.parametrize("formula", IN_JAVA)
+def test_an_output_without_a_type_has_its_class_of_java(api, name, formula):
+    class_name, text = IN_JAVA[formula]
+    api.deploy(decisions(literal(name, "result", formula)), "rules.dmn")
+    settings = {"c_decisionRef": name, "c_resultVariable": "result", "c_mapDecisionResult": "singleEntry"}
+    deploy(api, name, node("businessRuleTask", "decide", **settings), show("result"))
+
+    instance = api.start(name, variables=VARIABLES)
+
+    assert [task["name"] for task in api.get("task", processInstanceId=instance)] == [f"is {text}"]
+    if class_name:
+        stored = api.get(f"process-instance/{instance}/variables/result", deserializeValue=False)
+        assert stored["valueInfo"]["objectTypeName"] == f"java.time.{class_name}"
+
+
+@pytest.mark.parametrize("formula", IN_JAVA)
+def test_a_column_of_texts_writes_a_value_as_java_does(api, name, formula):
+    _, text = IN_JAVA[formula]
+    decision = table(name, formula, {"result": "string"}, [(f'"{text}"', formula)], source_type="string")
+
+    assert evaluate(api, name, decision) == [text]
+
+
+def test_a_client_gets_times_as_jackson_writes_them(api, name):
+    formula = (
+        '[day, later - day, time("10:00:00.5"), date and time("2030-07-08T09:00:00@Europe/Berlin"), duration("P14M")]'
+    )
+
+    (found,) = evaluate(api, name, literal(name, "result", formula))
+
+    assert found == ["2030-01-01T09:00:00", 1800.0, "10:00:00.5", "2030-07-08T09:00:00+02:00", "P1Y2M"]
+
+
+def test_a_later_decision_reads_a_period_and_a_time_with_an_offset(api, name):
+    formulas = {"term": 'duration("P14M")', "opening": 'time("10:00:00+01:00")', "text": "string([term, opening])"}
+    api.deploy(decisions(*(literal(name + it, it, formula) for it, formula in formulas.items())), "rules.dmn")
+    tasks = [
+        node("businessRuleTask", it, c_decisionRef=name + it, c_resultVariable=it, c_mapDecisionResult="singleEntry")
+        for it in formulas
+    ]
+
+    names = read(api, name, *tasks, show("text} ${term.months"), variables={})
+
+    assert names == ["is [P1Y2M, 10:00:00+01:00] 2"]
+
+
+@pytest.mark.parametrize("formula", ["1 / 3", "{share: 1 / 3}", "10 ** 19 + 1"])
+def test_a_number_becomes_a_double_in_an_input_and_between_decisions(api, name, formula):
+    rules = [(f"? = {formula}", '"input"'), (f"earlier = {formula}", '"output"'), ("-", '"neither"')]
+    decision = table(name, formula, {"result": ""}, rules, source_type="", requires=f"{name}a", hitPolicy="FIRST")
+
+    assert evaluate(api, name, decision, literal(f"{name}a", "earlier", formula)) == ["neither"]
+
+
+@pytest.mark.parametrize(
+    ("value", "type_ref", "cell", "passes"),
+    [
+        ("day", "date", f"not({UTC})", False),
+        (UTC, "", f">= {BERLIN}", False),
+        ('time("11:00:00+01:00")', "", '>= time("10:00:00Z")', True),
+        ('time("11:00:00+01:00")', "", 'time("10:00:00Z")', False),
+        ("2", "", "not([missing..3])", False),
+        ("null", "", "[3..1]", False),
+        ('"+7"', "integer", "7", True),
+        ('" 7d"', "double", "7", True),
+    ],
+)
+def test_which_values_pass_a_cell(api, name, value, type_ref, cell, passes):
+    decision = table(name, escape(value), {"result": "boolean"}, [(cell, "true")], source_type=type_ref)
+
+    assert evaluate(api, name, decision) == [True] * passes
+
+
+def evaluate_each(api, formulas):
+    """Return the results by their formulas, without those that fail a decision."""
+    name = new_name()
+    api.deploy(decisions(literal(name, "result", f"[{', '.join(formulas)}]")), "rules.dmn")
+    answer = api.send("POST", f"decision-definition/key/{name}/evaluate", json={"variables": {}})
+    if answer.is_success:
+        return dict(zip(formulas, answer.json()[0]["result"]["value"], strict=True))
+    half = len(formulas) // 2
+    return evaluate_each(api, formulas[:half]) | evaluate_each(api, formulas[half:]) if half else {}
+
+
+def compare(ours, theirs, formulas):
+    """Null in Camunda 7 may be a failure, where the manual lists that the engine accepts more."""
+    for first in range(0, len(formulas), 100):
+        expected = evaluate_each(theirs, formulas[first : first + 100])
+        expected = {formula: it for formula, it in expected.items() if it is not None or " in " in formula}
+        # Another row of the manual: Camunda 7 finds no context that the expression has written.
+        expected = {formula: it for formula, it in expected.items() if not is_search_for_context(formula)}
+        if expected:
+            found = evaluate_each(ours, list(expected))
+            # A year before 1 gives an incident.
+            assert all(it.startswith("date(") for it in expected.keys() - found.keys())
+            assert found == {formula: expected[formula] for formula in found}
+
+
+def is_search_for_context(formula):
+    return formula.startswith(("list contains", "index of")) and "{" in formula
+
+
+@WITH_CAMUNDA7
+@pytest.mark.parametrize("count", sample([60, 1500], in_ci=[60]))
+@pytest.mark.parametrize("template", OPERATIONS)
+def test_a_generated_operation(ours, api, template, count):
+    compare(ours, api, random.Random(template).sample(list_operations(template), count))
+
+
+@WITH_CAMUNDA7
+@pytest.mark.parametrize("count", sample([4, 150], in_ci=[4]))
+def test_generated_calls(ours, api, count):
+    compare(ours, api, [call for function in CALLED for call in list_calls(function, count)])
