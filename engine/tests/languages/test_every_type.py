@@ -81,7 +81,7 @@ def test_typed_columns(type_ref):
     def convert_in_berlin(variables):
         context = Context(variables, NOW_MS)
         context.clock_zone = "Europe/Berlin"
-        return encode_json(convert(variables["a"], type_ref, None, context))
+        return encode_json(convert(variables["a"], type_ref, context))
 
     assert list_surprises(convert_in_berlin, FEEL_VALUES, 1) == []
 

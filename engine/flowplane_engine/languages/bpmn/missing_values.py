@@ -24,7 +24,6 @@ _STRING_OR_COMMENT: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|//[^\n]*|/\*.*?(?:\*
 _PATH: Final = re.compile(r"\w+(?:\s*\.\s*\w+)*")
 _QUOTED_PATH: Final = re.compile(r"(?:\w+|`[^`]*`)(?:\s*\.\s*(?:\w+|`[^`]*`))*")
 _READ_VARIABLE: Final = re.compile(r" reads camunda\.vars(\S*), which is null because ")
-
 _MAX_PATH_LENGTH: Final = 300
 _OWN_NAME: Final = re.compile(r"\b(camunda|secrets)\s*(?::|\bin\b)")
 _OTHER_PLACEHOLDER: Final = re.compile(r"\{\{\s*camunda\.(?:secrets|vars)\.[\w.-]+\s*\}\}")

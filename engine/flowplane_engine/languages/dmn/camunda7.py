@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from flowplane_engine.languages.dmn.camunda7_columns import COLUMN_TYPES
 from flowplane_engine.languages.dmn.camunda7_host import Supplier, supply
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
+from flowplane_engine.languages.dmn.camunda7_reentry import reenter
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Logic, Table
 from flowplane_engine.languages.feel import Context
 from flowplane_engine.languages.juel import JuelExpression, Stored
@@ -78,7 +79,9 @@ def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, 
     for row in list_cells(found):
         for name, cell in row.items():
             stored = find_java_value(found, cell)
-            value = read_stored(stored, context.zone, context, has_opaque=True) if stored else cell.value
+            value = (
+                read_stored(stored, context.zone, context, has_opaque=True) if stored else reenter(cell.value, context)
+            )
             values.setdefault(name, []).append(value)
             suppliers.setdefault(name, []).append(supply(cell.value, cell.type_ref, cell.formula, context))
     table = found.decision.logic

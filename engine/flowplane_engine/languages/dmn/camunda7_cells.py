@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-import re
-from typing import Any, Final
+from typing import Any
 
 from flowplane_engine.languages.dmn.camunda7_objects import read_stored
 from flowplane_engine.languages.feel import Context, UnaryTests
 from flowplane_engine.languages.feel.camunda7 import INPUT, passes
 from flowplane_engine.languages.feel.context import Scope
 from flowplane_engine.languages.feel.lazy_variables import add_variables
+from flowplane_engine.languages.feel.temporal import Time
 from flowplane_engine.languages.feel.unary_tests import CompiledTest, ConstantTests, Outcome
-from flowplane_engine.languages.feel.values import equals
+from flowplane_engine.languages.feel.values import Range, UnaryTest, equals
 from flowplane_engine.languages.juel import TYPED_GETTERS, JuelExpression
 from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.stored import load
 
-_TIME_OF_DAY: Final = re.compile(r'(?<!and )time\(|@"T?\d\d:')
+
+def _has_zoned_time(test: Any) -> bool:
+    end = test.low if isinstance(test, Range) else test.operand if isinstance(test, UnaryTest) else test
+    return type(end) is Time and end.zone is not None
 
 
 class FeelCondition(UnaryTests):
@@ -31,7 +34,7 @@ class FeelCondition(UnaryTests):
         if constants and self.text != "true" and any(value is True for value in constants.values):
             return None
         # Nor can it express that two times of day in different zones are unequal, although neither comes first.
-        return None if _TIME_OF_DAY.search(self.text) else constants
+        return None if constants and any(map(_has_zoned_time, constants.values)) else constants
 
     def _apply(self, test: CompiledTest, value: Any, context: Context, name: str) -> Outcome:
         result = test.evaluate(Scope({INPUT: value, name: value}, context))

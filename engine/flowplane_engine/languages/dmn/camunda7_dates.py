@@ -6,7 +6,6 @@ from typing import Any
 
 from flowplane_engine.languages.bpmn.assignments import read_time, write_time
 from flowplane_engine.languages.feel import EvaluationError, as_text, due_time, parse_temporal
-from flowplane_engine.languages.feel.camunda7 import mark_time
 from flowplane_engine.languages.feel.temporal import Date, DateTime, Temporal, Time, TimeDuration
 from flowplane_engine.languages.juel import values
 from flowplane_engine.languages.juel.java_times import DAY, Constant, JavaTime, make_period
@@ -23,7 +22,7 @@ def read_date(text: str, zone: str) -> Any:
             stored = write_time(to_local(due_time(stored, 0), zone))
         except OverflowError:
             raise ValueError("the local time is beyond the year 9999") from None
-    return mark_time(parse_temporal(stored.removesuffix("Z")))
+    return parse_temporal(stored.removesuffix("Z"))
 
 
 def write_date(value: Any, zone: str) -> str:

@@ -127,7 +127,7 @@ class _CopiedObject:
 def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool) -> Any:
     """Return a variable as FEEL in a decision sees it. Raises `EvaluationError`.
 
-    With `has_opaque`, an object for which Camunda 7's FEEL has no type is `OPAQUE`.
+    With `has_opaque`, it is for Camunda 7's own FEEL: times are Java's, and an object without a type is `OPAQUE`.
     """
     known = _DATE if stored.type == "Date" else read_object_type(stored.type)
     has_declared = known.has_own_class and are_declared(find_classes(context.platform))
@@ -170,10 +170,11 @@ class _Reader:
         if value is not None and known.name in _OPAQUE_VALUES:
             return OPAQUE if self._has_opaque else value
         if known.stored_type in KINDS:
-            return mark_time(_convert_single(value, KINDS[known.stored_type]))
+            kind = KINDS[known.stored_type]
+            return self._mark(_convert_single(value, kind)) if self._has_opaque or kind != "Period" else value
         if type(value) in (str, int) and known.name == _DATE.name:
             with suppress(ValueError, OverflowError):
-                return read_date(write_iso(from_millis(value)) if type(value) is int else value, self._zone)
+                return self._mark(read_date(write_iso(from_millis(value)) if type(value) is int else value, self._zone))
         if self._has_opaque and type(value) is list and _NO_LIST.search(known.name):
             return OPAQUE
         names_items = known.arguments or known.members or known.is_array or known.is_own_class
@@ -192,6 +193,9 @@ class _Reader:
                 )
             return entries
         return value
+
+    def _mark(self, value: Any) -> Any:
+        return mark_time(value) if self._has_opaque else value
 
     def _convert_entry(self, value: Any, owner: ObjectType, name: str, path: _Path) -> Any:
         field = find_field(owner, name, self._classes) or ANY
@@ -219,5 +223,8 @@ def _convert_single(value: Any, kind: str) -> Any:
 def _convert_period(period: Constant) -> MonthsDuration:
     years, months, days = split_period(period.text)
     if days:
-        raise EvaluationError(f"FEEL has no duration of both months and days, as the Period {period.text} needs")
+        raise EvaluationError(
+            f"FEEL reads a Period as years and months, but {period.text} has days: store a Duration or a text instead, "
+            f"or declare such a field as String in {VARIABLE_NAME}"
+        )
     return MonthsDuration(12 * years + months)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.camunda7_dates import write_as_java
 from flowplane_engine.languages.dmn.camunda7_objects import OwnObject, read_stored
-from flowplane_engine.languages.feel import Context, decode_json, type_name
+from flowplane_engine.languages.feel import Context, as_text, decode_json, type_name
 from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.feel.temporal import Temporal
 from flowplane_engine.languages.juel import Stored
@@ -52,6 +52,9 @@ def to_java(value: Any, type_ref: str, context: Context) -> Any:
             return float(Decimal(value))
         case "number":
             return int(value) if type_ref == "integer" else Long(value)
+        case "function":
+            return as_text(value)
+    # Java has no class for a range.
     return None
 
 

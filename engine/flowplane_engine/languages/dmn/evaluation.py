@@ -58,9 +58,7 @@ def evaluate(decision: Decision, context: Context, typed_variables: Mapping[str,
             if isinstance(logic := current.logic, Table):
                 found.result = apply_table(logic, found, context)
             else:
-                found.result = evaluate_logic(logic, context.variables, context)
-                if current.file.is_camunda7:
-                    found.result = convert(found.result, current.type_ref, logic, context)
+                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref, context)
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *[values for _, values in found.matches]], context)
             if current.file.is_camunda7 and is_plain:

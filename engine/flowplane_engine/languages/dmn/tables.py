@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from decimal import Decimal
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
 from flowplane_engine.languages.dmn.camunda7_cells import JuelCondition
 from flowplane_engine.languages.dmn.camunda7_columns import add_doubles, convert, read_aggregated
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost, supply
+from flowplane_engine.languages.dmn.camunda7_reentry import reenter
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Input, Rule, Table
 from flowplane_engine.languages.dmn.results import TableTrace as TableTrace
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, UnaryTests
 from flowplane_engine.languages.feel.values import is_in
+from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
 _AGGREGATES: Final = {it: Expression(f"={it.lower()}(results)") for it in Aggregation if it is not Aggregation.NONE}
 _ARE_EQUAL: Final = Expression("=count(distinct values(results)) = 1")
@@ -24,21 +27,21 @@ _ARE_EQUAL: Final = Expression("=count(distinct values(results)) = 1")
 def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     """Return a table's result, and record in `found` how it came about. Raises `EvaluationError`."""
     found.inputs = [column.expression.evaluate(context) for column in table.inputs]
-    matches = _match_cells
+    is_typed = any(column.type_ref for column in table.outputs)
+    matches: Callable[[Table, Rule, list[Any], Context], bool] = _match_cells
     if any(column.variable for column in table.inputs):
-        found.inputs = [
-            convert(value, it.type_ref, it.expression, context)
-            for value, it in zip(found.inputs, table.inputs, strict=True)
-        ]
-        matches = _match_named_cells
+        given = [convert(value, it.type_ref, context) for value, it in zip(found.inputs, table.inputs, strict=True)]
+        found.inputs = [_show_to_cells(value, it, context) for value, it in zip(given, table.inputs, strict=True)]
+        matches = partial(_match_named_cells, given)
     for position in table.index.find_candidates(found.inputs, context):
         rule = table.rules[position]
         try:
             if matches(table, rule, found.inputs, context):
                 results = [cell.evaluate(context) for cell in rule.results]
-                if rule.is_camunda7:
-                    cells = zip(results, table.outputs, rule.results, strict=False)
-                    results = [convert(value, it.type_ref, cell, context) for value, it, cell in cells]
+                if is_typed:
+                    results = [
+                        convert(value, it.type_ref, context) for value, it in zip(results, table.outputs, strict=False)
+                    ]
                 found.matches.append((rule, results))
         except EvaluationError as error:
             raise EvaluationError(f"rule {rule.number}: {error}") from None
@@ -55,15 +58,20 @@ def _match_cells(table: Table, rule: Rule, inputs: list[Any], context: Context) 
     return all(cell.matches(value, context) for cell, value in zip(rule.conditions, inputs, strict=False))
 
 
-def _match_named_cells(table: Table, rule: Rule, inputs: list[Any], context: Context) -> bool:
-    cells = zip(rule.conditions, inputs, table.inputs, strict=False)
-    return all(_match_named_cell(cell, value, column, context) for cell, value, column in cells)
+def _show_to_cells(value: Any, column: Input, context: Context) -> Any:
+    return value if isinstance(column.expression, JuelExpression) else reenter(value, context)
 
 
-def _match_named_cell(cell: UnaryTests, value: Any, column: Input, context: Context) -> bool:
+def _match_named_cells(given: list[Any], table: Table, rule: Rule, inputs: list[Any], context: Context) -> bool:
+    """A cell in FEEL tests one of the `inputs`, and a cell in JUEL gets the `given` value in its class of Java."""
+    cells = zip(rule.conditions, given, inputs, table.inputs, strict=False)
+    return all(_match_named_cell(*cell, context) for cell in cells)
+
+
+def _match_named_cell(cell: UnaryTests, given: Any, value: Any, column: Input, context: Context) -> bool:
     host = context.host
     if isinstance(cell, JuelCondition) and isinstance(host, DecisionHost):
-        context.host = host.add({column.variable: supply(value, column.type_ref, column.expression, context)})
+        context.host = host.add({column.variable: supply(given, column.type_ref, column.expression, context)})
     try:
         return cell.matches(value, context, column.variable)
     finally:

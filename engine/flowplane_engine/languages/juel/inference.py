@@ -67,7 +67,9 @@ def _infer(values: list[Any], context: Context, depth: int) -> ObjectType | None
     origins = mark_origins({origin for it in present if type(it) is TypedMap for origin in it.origins})
     items = _list_items(present)
     names_level = depth < _NAMED_LEVELS or _find_plain_types(items, context) is None
-    if names_level and (item := _infer(items, context, depth + 1)):
+    # The entries of a map are few, so each can name its own origins. The items of a list must share their type.
+    shares_type = kind != "Map" or len({it.origins for it in items if type(it) is TypedMap}) <= 1
+    if names_level and shares_type and (item := _infer(items, context, depth + 1)):
         return ObjectType(name, (*keys, item), origins)
     members = _infer_members(present, context, depth + 1)
     return None if members is None else ObjectType(name, (*keys, ANY), members | origins)

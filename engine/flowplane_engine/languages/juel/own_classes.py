@@ -126,9 +126,10 @@ def check_not_copied(origins: Iterable[str], name: str, classes: OwnClasses) -> 
     for origin in origins if are_declared(classes) else ():
         if not is_no_property(ObjectType(origin), name, classes):
             raise EvaluationError(
-                f"a decision has made this map from an object of {origin[:100]}, whose JSON had no {name[:100]!r}. If "
-                f"that is a field, declare its initial value in {VARIABLE_NAME}, and evaluate the decision again or "
-                f'add the entry to the variable. If the class has no such field, declare "{name[:100]}": null'
+                f"a decision has made this map, or another in its list, from an object of {origin[:100]}, and it has "
+                f"no {name[:100]!r}. If that is a field, declare its initial value in {VARIABLE_NAME}, and evaluate "
+                "the decision again or add the entry to the variable. If the class has no such field, "
+                f'declare "{name[:100]}": null'
             )
 
 

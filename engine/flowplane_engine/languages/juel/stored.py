@@ -277,7 +277,7 @@ def _name_classes(value: TypedList | TypedMap, context: Context) -> str:
     if len(stored_type) > MAX_TYPE_LENGTH:
         raise EvaluationError(
             f"the result mixes more classes than a type of {MAX_TYPE_LENGTH:,} characters can name: "
-            "give its items one class, such as by the type of a decision's output"
+            "give its items one class, such as by the type of a decision's output, or by string() for its times"
         )
     return stored_type
 

@@ -5,6 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from tests.core.camunda7.build import Camunda7, decisions, external, line, literal, node, parameters, tag
 from tests.core.imports.sources import Import, activity, instance, task, variable
 
@@ -266,6 +267,28 @@ def test_a_declaration_of_null_ends_the_incident_about_a_copy():
     assert decide("order", "empty it.currency", SEVEN, {ORDER: DECLARED[ORDER] | {"currency": None}}) is True
 
 
+def test_a_map_beside_the_copy_of_an_object_has_no_hidden_fields():
+    assert decide('{order: order, extra: {note: "a"}}', "empty it.extra.currency", SEVEN, DECLARED) is True
+
+
+def test_a_period_with_days_gives_an_incident():
+    assert "P14D has days" in decide("today() + term", "it", {"term": ("P14D", "Object:java.time.Period")})
+
+
+def test_a_decision_of_camunda_8_keeps_the_standards_times():
+    task = node(
+        "businessRuleTask", "decide", c_decisionRef="it", c_resultVariable="it", c_mapDecisionResult="singleEntry"
+    )
+    scenario = Camunda7(line(task, external("work")))
+    formula = '[due = date and time("2030-01-08T09:00:00Z"), due.second, duration(term).days]'
+    scenario.deploy(decisions(literal("it", "result", formula)), choice=DialectChoice.DETECT)
+
+    scenario.start({"due": ("2030-01-08T09:00:00.500Z", "Date"), "term": ("P14D", "Object:java.time.Period")})
+
+    (job,) = scenario.all_jobs()
+    assert scenario.job_variables(job)["it"] == [False, 0.5, 14]
+
+
 def test_a_field_that_is_declared_after_its_object_was_copied_is_not_null():
     copy = {"id": 7}, f'Object:java.util.LinkedHashMap{{"$copyOf":java.lang.Class<{ORDER}>}}'
 
@@ -287,7 +310,7 @@ def test_a_deep_result_keeps_its_longs():
 
 @pytest.mark.parametrize("formula", ["10 ** 400", "[order, huge]"])
 def test_a_number_that_java_cannot_hold_gives_an_incident(formula):
-    assert "beyond the range of a Double" in decide(formula, "it", SEVEN | {"huge": 10**400}, DECLARED)
+    assert "the result is Infinity" in decide(formula, "it", SEVEN | {"huge": 10**400}, DECLARED)
 
 
 def test_a_search_for_a_list_of_objects_gives_an_incident():

@@ -262,6 +262,22 @@ def test_an_aggregation_computes_with_doubles_if_it_has_a_fraction(api, name, ag
     assert decide(api, name, decision) == [f"is {expected}"]
 
 
+@pytest.mark.parametrize(
+    ("expression", "expected"),
+    [
+        ("result.due", "2030-01-01T09:00"),
+        ("result.price / 2", "9.995"),
+        ("longs.contains(result.count)", "true"),
+        ("result.tags", "{}"),
+        ("result.parts[0].due", DUE),
+    ],
+)
+def test_a_later_decision_converts_the_fields_of_an_object_that_is_a_map_by_then(api, name, expression, expected):
+    later = literal(name, "result", "first", requires=[f"{name}a"])
+
+    assert decide(api, name, later, literal(f"{name}a", "first", "invoice"), shown=expression) == [f"is {expected}"]
+
+
 # Its declaration and the JSON of its objects both lack the field `currency`.
 INCOMPLETE = CLASSES | {INVOICE_CLASS: {key: it for key, it in CLASSES[INVOICE_CLASS].items() if key != "currency"}}
 

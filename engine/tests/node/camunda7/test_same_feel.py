@@ -6,7 +6,7 @@ from xml.sax.saxutils import escape
 import pytest
 from tests.core.camunda7.build import decisions, literal, node, table
 from tests.node.camunda7.client import new_name
-from tests.node.camunda7.feel_cases import CALLED, OPERATIONS, list_calls, list_operations
+from tests.node.camunda7.feel_cases import CALLED, OPERANDS, OPERATIONS, list_calls, list_operations
 from tests.node.camunda7.own_classes import GIVEN, deploy, read, show
 from tests.seeds import sample
 
@@ -33,6 +33,7 @@ RESULTS = {
     "5 in ([1, 2], [5])": True,
     "for i in 1..2.5 return i": [1, 2],
     "0 ** 0": 1,
+    "sort([3, null, 1], function(a, b) a < b)": None,
     "sqrt(2) * sqrt(2) = 2": False,
     'number("1.000", ".")': 1000,
     'substring("abc", 0)': "",
@@ -53,6 +54,7 @@ IN_JAVA = {
     "[day, 1]": ("", "[2030-01-01T09:00, 1]"),
     "0.00001": ("", "1.0E-5"),
     "10 ** 30": ("", "1.0E30"),
+    "100 / 3 * 3": ("", "100.0"),
     "1 / 3": ("", "0.3333333333333333"),
 }
 
@@ -130,6 +132,7 @@ def test_a_number_becomes_a_double_in_an_input_and_between_decisions(api, name, 
         (UTC, "", f">= {BERLIN}", False),
         ('time("11:00:00+01:00")', "", '>= time("10:00:00Z")', True),
         ('time("11:00:00+01:00")', "", 'time("10:00:00Z")', False),
+        ("100 / 3 * 3", "", "100", True),
         ("2", "", "not([missing..3])", False),
         ("null", "", "[3..1]", False),
         ('"+7"', "integer", "7", True),
@@ -172,7 +175,7 @@ def is_search_for_context(formula):
 
 
 @WITH_CAMUNDA7
-@pytest.mark.parametrize("count", sample([60, 1500], in_ci=[60]))
+@pytest.mark.parametrize("count", sample([60, len(OPERANDS) ** 2], in_ci=[60]))
 @pytest.mark.parametrize("template", OPERATIONS)
 def test_a_generated_operation(ours, api, template, count):
     compare(ours, api, random.Random(template).sample(list_operations(template), count))

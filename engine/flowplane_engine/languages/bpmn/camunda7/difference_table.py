@@ -431,7 +431,8 @@ class Decisions(Difference):
     )
     ORDER_OF_ENTRIES = Warned(
         "A context keeps the order of its entries,",
-        "also as a result or a text. In Camunda 7, hash codes decide the order of more than four entries.",
+        "also as a result or a text. In Camunda 7, hash codes decide the order of more than four entries, "
+        "and of any that come from a Json variable.",
         place="a decision that calls `get entries`",
         warning="calls get entries(), whose order differs in Camunda 7 for more than four entries: "
         "sort the entries if their order matters",
@@ -451,9 +452,11 @@ class Decisions(Difference):
         warning="calls {name}() in a way that works here, and gives null in Camunda 7: check the decision's results",
     )
     FURTHER_ARGUMENTS = Unwarned(
-        "FEEL accepts more types than Camunda 7, which fails with null.",
+        "FEEL accepts some arguments for which Camunda 7 fails with null.",
         "A single value in place of a list counts as a list of one, so `count(5)` is 1. Durations have a `sum` and can "
-        "be negated, a range is a value, and `date`, `time` and `date and time` convert each other's texts and values.",
+        "be negated, a range is a value inside its expression, and `date`, `time` and `date and time` convert each "
+        "other's texts and values. An optional argument may be null, a duration may have weeks, and the replacement "
+        "of `replace` may have a `$` that names no group.",
         reason=_DEPENDS_ON_VALUES,
     )
     JAVA_OBJECT = Unwarned(

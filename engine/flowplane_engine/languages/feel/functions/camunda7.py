@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cmp_to_key
 from typing import Any
 
 from flowplane_engine.languages.feel.arithmetic import Number
@@ -11,6 +12,7 @@ from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.functions import aggregates, dates, numbers, patterns, strings
 from flowplane_engine.languages.feel.functions.registry import builtin
 from flowplane_engine.languages.feel.temporal import DateTime, Temporal
+from flowplane_engine.languages.feel.values import Function, type_name
 
 
 @builtin("number(from: string, grouping separator: string, decimal separator?: null)", is_camunda7=True)
@@ -66,6 +68,19 @@ def move_to_zone(moment: DateTime, zone: str) -> Temporal:
 def make_time(hour: Number, minute: Number, second: Number, _: None) -> Temporal:
     """With null as the offset, the second loses its fraction."""
     return dates.make_time(hour, minute, int(second))
+
+
+@builtin("sort(list: list, precedes: function)", is_camunda7=True)
+def sort(items: list[Any], precedes: Function) -> list[Any]:
+    """It has no result if the function has none for two items, as for null."""
+
+    def decide(first: Any, second: Any) -> bool:
+        result = precedes(first, second)
+        if type(result) is not bool:
+            raise ValueError(f"the function gave {type_name(result)}, not boolean")
+        return result
+
+    return sorted(items, key=cmp_to_key(lambda first, second: -decide(first, second)))
 
 
 @builtin("duration(from: string)", is_camunda7=True)
