@@ -110,6 +110,9 @@ def check_out(commit, folder):
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     # The node's view and backups are further processes, which must run that commit too.
     prepare = f"import os, sys; sys.path.insert(0, {str(folder)!r}); os.environ['PYTHONPATH'] = sys.path[0]"
+    # The first releases need this function, which some builds of Python lack.
+    substitute = "lambda name, flags=1: ctypes.CDLL(None).memfd_create(name.encode(), flags)"
+    prepare += f"; import ctypes; vars(os).setdefault('memfd_create', {substitute})"
     return "-P", "-c", f"{prepare}; from flowplane_engine.__main__ import main; main()"
 
 

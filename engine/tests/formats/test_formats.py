@@ -273,6 +273,7 @@ def test_a_new_format_waits_for_the_last_node_and_then_keeps_the_previous_releas
     earlier = check_out(LAST_COMMITS[release], tmp_path)
     with Cluster(tmp_path, partitions=1) as cluster:
         cluster.start(3, program=earlier)
+        assert 3 in cluster.running, cluster.errors()
         assert cluster.leaders()[1] != 3
         with pytest.raises(grpc.RpcError, match="on all nodes"):
             cluster.deploy(model)
