@@ -79,6 +79,8 @@ def test_a_costly_model(node):
 
 
 def test_too_few_workers(node):
+    # Jobs for which no worker has ever asked are no bottleneck.
+    assert node.take_jobs("ship") == []
     node.create(process_id="order")
 
     assert "“ship”" in explain(node, "workers")
