@@ -2,6 +2,9 @@
 
 import re
 import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import grpc
@@ -16,10 +19,39 @@ from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 LIMIT = "--memory-limit", "192"
+CODE_MEGABYTES = 32
 
 
-def read_peak_megabytes(node):
-    return int(re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) // 1024
+def read_megabytes(node, figure):
+    return int(re.search(rf"{figure}:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) // 1024
+
+
+@contextmanager
+def watching_own_memory(cluster):
+    """Check the nodes' memory without the pages of files while they start, and then begin their peaks anew.
+
+    Reading one byte of a downloaded snapshot can map a megabyte of the system's cache of files. That takes no further
+    memory, but for a moment the peak counts the whole file.
+    """
+    samples = []
+    is_over = threading.Event()
+
+    def watch():
+        while not is_over.wait(0.005):
+            for node in list(cluster.nodes.values()):
+                if node.process is not None and node.process.poll() is None:
+                    samples.append(read_megabytes(node, "RssAnon"))
+
+    with ThreadPoolExecutor(1) as pool:
+        watcher = pool.submit(watch)
+        try:
+            yield
+        finally:
+            is_over.set()
+        watcher.result()
+    assert max(samples) < 192 - CODE_MEGABYTES
+    for node in cluster.running.values():
+        Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")
 
 
 def check_keys(client, known, count):
@@ -27,7 +59,7 @@ def check_keys(client, known, count):
     for node in client.running.values():
         node.wait_until(lambda node=node: node.status()["idempotency_keys"] == count)
         assert node.status()["reason"] == ""
-        assert read_peak_megabytes(node) < 192
+        assert read_megabytes(node, "VmHWM") < 192
 
 
 @pytest.mark.parametrize("count", [500_000, pytest.param(5_000_000, marks=pytest.mark.chaos)])
@@ -48,7 +80,10 @@ def test_keys_outlast_snapshots_kills_a_restore_and_a_failover_and_then_expire(t
         check_keys(client, known, count + 40)
     shutil.rmtree(node.folder)
 
-    with Cluster(tmp_path, *LIMIT, *prefix.restoring(1), partitions=1) as cluster:
+    cluster = Cluster(tmp_path, *LIMIT, *prefix.restoring(1), partitions=1)
+    with ExitStack() as stack:
+        with watching_own_memory(cluster):
+            stack.enter_context(cluster)
         known |= start_all(cluster, name_keys("restored"))
         cluster.kill_machine(cluster.leaders()[1])
         check_keys(cluster, known, count + 80)

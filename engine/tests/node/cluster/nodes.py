@@ -128,6 +128,7 @@ class Cluster(ObservedCluster):
         for node_id in node_ids:
             self.launch(node_id, program=program)
         self.wait_until_healthy()
+        assert self.running.keys() >= set(node_ids), f"A node has exited.{self.errors()}"
 
     def raise_partitions(self, partitions):
         """Change the settings of each node's next start."""
