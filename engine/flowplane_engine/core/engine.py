@@ -635,10 +635,10 @@ class Engine:
         variables, types = detach_types(variables)
         zone = select_zone(decision, self.state.controls.time_zone)
         context = Context({}, self.state.now, self.state.cluster_variables.platform, zone)
-        has_opaque = decision.file.is_camunda7
+        for_camunda7 = decision.file.is_camunda7
         typed = select_typed(variables, types or {})
         try:
-            context.variables = read_variables(variables, typed, zone, context, has_opaque=has_opaque)
+            context.variables = read_variables(variables, typed, zone, context, for_camunda7=for_camunda7)
         except EvaluationError as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The variables are invalid: {error}.") from None
         evaluation = evaluate(decision, context, typed)

@@ -79,7 +79,7 @@ def notify_creation(tokens: Tokens, settings: Settings, context: Context, header
     return prepare_headers(join(host.task_headers), tokens.state.now)
 
 
-def read_decision_variables(context: Context, zone: str, *, has_opaque: bool) -> None:
+def read_decision_variables(context: Context, zone: str, *, for_camunda7: bool) -> None:
     """Give FEEL the variables that JUEL sees, with the Dates as local times of a zone."""
     host: JuelHost = context.host
 
@@ -88,7 +88,7 @@ def read_decision_variables(context: Context, zone: str, *, has_opaque: bool) ->
         stored = host.get_variable(name, is_local=False)
         assert stored is not None
         context.spend(1 + len(stored.json) // 20)
-        return read_stored(stored, zone, context, has_opaque=has_opaque)
+        return read_stored(stored, zone, context, for_camunda7=for_camunda7)
 
     context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 

@@ -57,7 +57,7 @@ class Decisions:
             raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
         if element.camunda7 is not None:
             zone = select_zone(decision, context.zone)
-            camunda7.read_decision_variables(context, zone, has_opaque=decision.file.is_camunda7)
+            camunda7.read_decision_variables(context, zone, for_camunda7=decision.file.is_camunda7)
         evaluation = evaluate(decision, context)
         if evaluation.failure:
             record_evaluation(self._tokens, instance.key, decision, evaluation)

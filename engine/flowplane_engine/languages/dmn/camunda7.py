@@ -80,7 +80,9 @@ def name_results(found: EvaluatedDecision, context: Context) -> tuple[dict[str, 
         for name, cell in row.items():
             stored = find_java_value(found, cell)
             value = (
-                read_stored(stored, context.zone, context, has_opaque=True) if stored else reenter(cell.value, context)
+                read_stored(stored, context.zone, context, for_camunda7=True)
+                if stored
+                else reenter(cell.value, context)
             )
             values.setdefault(name, []).append(value)
             suppliers.setdefault(name, []).append(supply(cell.value, cell.type_ref, cell.formula, context))

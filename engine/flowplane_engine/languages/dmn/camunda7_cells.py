@@ -87,4 +87,4 @@ class JuelFormula(JuelExpression):
         # In Camunda 7, the value reaches its column without passing through FEEL. Only an input's cells read it so.
         if self.type_ref == "string" and stored.json != b"null":
             return to_text(load(stored), context)
-        return read_stored(stored, context.zone, context, has_opaque=self.is_input)
+        return read_stored(stored, context.zone, context, for_camunda7=self.is_input)

@@ -124,10 +124,10 @@ class _CopiedObject:
         """Java compares a map by its entries."""
 
 
-def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool) -> Any:
+def read_stored(stored: Stored, zone: str, context: Context, *, for_camunda7: bool) -> Any:
     """Return a variable as FEEL in a decision sees it. Raises `EvaluationError`.
 
-    With `has_opaque`, it is for Camunda 7's own FEEL: times are Java's, and an object without a type is `OPAQUE`.
+    With `for_camunda7`, it is for Camunda 7's own FEEL: times are Java's, and an object without a type is `OPAQUE`.
     """
     known = _DATE if stored.type == "Date" else read_object_type(stored.type)
     has_declared = known.has_own_class and are_declared(find_classes(context.platform))
@@ -135,7 +135,7 @@ def read_stored(stored: Stored, zone: str, context: Context, *, has_opaque: bool
         context.expect_objects().has_unknown = True
     if known is _DATE or has_declared or _NEEDS_CONVERSION.search(stored.type):
         json = complete(stored, context).json
-        return _Reader(json, zone, context, has_opaque).convert(decode_json(json), known, ())
+        return _Reader(json, zone, context, for_camunda7).convert(decode_json(json), known, ())
     return decode_json(stored.json)
 
 
@@ -157,25 +157,25 @@ class _Source:
 
 
 class _Reader:
-    def __init__(self, json: bytes, zone: str, context: Context, has_opaque: bool) -> None:
+    def __init__(self, json: bytes, zone: str, context: Context, for_camunda7: bool) -> None:
         self._source = _Source(json)
         self._zone = zone
         self._context = context
-        self._has_opaque = has_opaque
+        self._for_camunda7 = for_camunda7
         self._classes = find_classes(context.platform)
 
     def convert(self, value: Any, known: ObjectType, path: _Path) -> Any:
         if known is LONGS:
             return value
         if value is not None and known.name in _OPAQUE_VALUES:
-            return OPAQUE if self._has_opaque else value
+            return OPAQUE if self._for_camunda7 else value
         if known.stored_type in KINDS:
             kind = KINDS[known.stored_type]
-            return self._mark(_convert_single(value, kind)) if self._has_opaque or kind != "Period" else value
+            return self._mark(_convert_single(value, kind)) if self._for_camunda7 or kind != "Period" else value
         if type(value) in (str, int) and known.name == _DATE.name:
             with suppress(ValueError, OverflowError):
                 return self._mark(read_date(write_iso(from_millis(value)) if type(value) is int else value, self._zone))
-        if self._has_opaque and type(value) is list and _NO_LIST.search(known.name):
+        if self._for_camunda7 and type(value) is list and _NO_LIST.search(known.name):
             return OPAQUE
         names_items = known.arguments or known.members or known.is_array or known.is_own_class
         if type(value) is list and names_items:
@@ -195,7 +195,7 @@ class _Reader:
         return value
 
     def _mark(self, value: Any) -> Any:
-        return mark_time(value) if self._has_opaque else value
+        return mark_time(value) if self._for_camunda7 else value
 
     def _convert_entry(self, value: Any, owner: ObjectType, name: str, path: _Path) -> Any:
         field = find_field(owner, name, self._classes) or ANY

@@ -19,12 +19,14 @@ if TYPE_CHECKING:
 
 
 def read_variables(
-    variables: bytes, typed: Mapping[str, Stored], zone: str, context: Context, *, has_opaque: bool
+    variables: bytes, typed: Mapping[str, Stored], zone: str, context: Context, *, for_camunda7: bool
 ) -> LazyVariables:
     """Return the variables as FEEL in a decision sees them. `typed` is the result of `select_typed`."""
     untyped = {name: value for name, value in decode_json(variables).items() if name not in typed}
     # An object needs its declarations only if the decision reads it.
-    return LazyVariables(untyped, typed, lambda _, stored: read_stored(stored, zone, context, has_opaque=has_opaque))
+    return LazyVariables(
+        untyped, typed, lambda _, stored: read_stored(stored, zone, context, for_camunda7=for_camunda7)
+    )
 
 
 def select_typed(variables: bytes, types: Mapping[str, str]) -> dict[str, Stored]:

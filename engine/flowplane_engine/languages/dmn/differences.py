@@ -9,6 +9,7 @@ from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions, Events, Expressions
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
+from flowplane_engine.languages.dmn.feel_differences import list_feel_differences
 from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
 
 if TYPE_CHECKING:
@@ -29,11 +30,8 @@ _CONTEXT: Final = re.compile(r"(?<![$#])\{")
 _LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")
 _SEARCHES: Final = re.compile(r"\b(?:list contains|index of|in)\b")
 _SEARCHED_NAME: Final = re.compile(r"\bin\b[\s(]*+(\?|\w++)(?!\s*[<>=!])")
-_FURTHER_FUNCTION: Final = re.compile(r"\b(cycle|from base64|from json|fromAi|is|list replace|range|to json)\s*+\(")
-_NEEDS_TWO_ARGUMENTS: Final = re.compile(r"\b(sort|round (?:half )?(?:up|down))\s*+\(")
-_BRACKET_OR_COMMA: Final = re.compile(r"[()\[\]{},]")
+_JAVA_CLASS: Final = re.compile(r"\\[pP]\{java\w{1,30}\}")
 _GETS_ENTRIES: Final = re.compile(r"\bget entries\b")
-_TAKES_PATTERN: Final = re.compile(r"\b(?:matches|replace|split|extract)\s*\(")
 
 
 class _Column(NamedTuple):
@@ -50,8 +48,9 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     for column in columns:
         yield from _describe_conversion(column)
     texts = [document.text(it) for it in decision.iter("{*}text")]
-    if any("\\w" in text.lower() and _TAKES_PATTERN.search(text) for text in texts):
-        yield Decisions.WORD_CHARACTERS.describe()
+    yield from list_feel_differences(texts)
+    if pattern := next(filter(None, map(_JAVA_CLASS.search, texts)), None):
+        yield Expressions.JAVA_PATTERN.describe(pattern=repr(pattern[0]))
     if any(it.type_ref == "date" for it in columns) or any(map(_USES_LOCAL_TIME.search, texts)):
         yield Events.TIME_ZONE.describe(noun="dates")
     formulas = [_STRING.sub('""', text) for text in texts]
@@ -61,30 +60,12 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     inputs = {read_setting(it, "inputVariable") or "cellInput" for it in decision.iter("{*}input")}
     if not {"?", "true", *inputs}.isdisjoint(_SEARCHED_NAME.findall(_LOOP.sub("", code))):
         yield Decisions.SEARCH_OF_INPUT.describe()
-    if name := _find_further_function(code):
-        yield Decisions.FURTHER_FUNCTION.describe(name=name)
     if _GETS_ENTRIES.search(code):
         yield Decisions.ORDER_OF_ENTRIES.describe()
     if _WRITES_VALUE.search(code):
         yield Decisions.STRING_OF_DOUBLE.describe()
     if _READS_PART.search(code):
         yield Expressions.UNDECLARED_CLASSES.describe()
-
-
-def _find_further_function(code: str) -> str:
-    if found := _FURTHER_FUNCTION.search(code):
-        return found[1]
-    calls = {call.end(): call[1] for call in _NEEDS_TWO_ARGUMENTS.finditer(code)}
-    # For each open bracket, the name of the call that still lacks its second argument, or "".
-    waiting = [""]
-    for sign in _BRACKET_OR_COMMA.finditer(code) if calls else ():
-        if sign[0] in "([{":
-            waiting.append(calls.get(sign.end(), ""))
-        elif sign[0] == ",":
-            waiting[-1] = ""
-        elif len(waiting) > 1 and (name := waiting.pop()):
-            return name
-    return ""
 
 
 def _describe_conversion(column: _Column) -> Iterator[Finding]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
@@ -26,17 +25,13 @@ def find_ai_calls(expression: Expression) -> list[syntax.Call]:
 
 
 def _find_calls(root: syntax.Node) -> Iterator[syntax.Call]:
-    pending: list[object] = [root]
+    pending = [root]
     while pending:
         match part := pending.pop():
             case syntax.Call(function=syntax.Name(name=name)) if name == _FUNCTION:
                 yield part
-            case syntax.Node():
-                pending.append([getattr(part, field.name) for field in fields(part)])
-            case dict():
-                pending.append(list(part.values()))
-            case list() | tuple():
-                pending += reversed(part)
+            case _:
+                pending += reversed(syntax.list_children(part))
 
 
 def describe_parameter(call: syntax.Call) -> dict[str, Any]:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.feel import arithmetic, temporal_arithmetic
 from flowplane_engine.languages.feel.arithmetic import NUMBER_TYPES, Number
-from flowplane_engine.languages.feel.context import Context, Evaluate, Frame, Scope
+from flowplane_engine.languages.feel.context import Context, Evaluate, Frame, Scope, scope_of_item
 from flowplane_engine.languages.feel.days import MILLISECOND
-from flowplane_engine.languages.feel.errors import OperationError
-from flowplane_engine.languages.feel.temporal import MonthsDuration, Temporal, TimeDuration
-from flowplane_engine.languages.feel.tokens import read_tokens
-from flowplane_engine.languages.feel.values import ORDERED_TYPES, Range, UnaryTest, equals, type_name
+from flowplane_engine.languages.feel.errors import EvaluationError, NumberTooLarge, OperationError
+from flowplane_engine.languages.feel.java.times import read_temporal
+from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration
+from flowplane_engine.languages.feel.tokens import read_tokens, unquote
+from flowplane_engine.languages.feel.values import ORDERED_TYPES, Range, UnaryTest, describe_type, equals, type_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,6 +35,9 @@ def adapt(evaluate: Evaluate) -> Evaluate:
     def evaluate_or_null(frame: Frame) -> Any:
         try:
             return mark_time(evaluate(frame))
+        except NumberTooLarge as excess:
+            # Camunda 7 goes on with such a number.
+            raise EvaluationError(str(excess)) from None
         except OperationError as error:
             return frame.context.null(str(error))
 
@@ -42,6 +47,26 @@ def adapt(evaluate: Evaluate) -> Evaluate:
 def round_to_double(number: Number) -> Number:
     """Return the nearest Double. Raises `ArithmeticError` beyond their range."""
     return arithmetic.simplify(Decimal(repr(float(Decimal(number)))))
+
+
+def read_double(number: Number) -> Decimal:
+    """Return the exact value of the nearest Double, with which Java computes."""
+    return Decimal(float(Decimal(number)))
+
+
+def _subtract(left: Any, right: Any) -> Any:
+    """Times differ by nanoseconds, and two times of day with zones never by less than 0. A date is no midnight."""
+    if not isinstance(right, Date | Time | DateTime):
+        return arithmetic.subtract(left, right)
+    if not right.is_comparable(left):
+        raise TypeError("dates and times must have the same type")
+    distance = left.exact_position - right.exact_position
+    return TimeDuration(abs(distance) if type(left) is Time and left.zone is not None else distance)
+
+
+def negate(value: Any) -> Any:
+    """Only a number has a negative."""
+    return arithmetic.subtract(0, value)
 
 
 def _multiply(left: Any, right: Any) -> Any:
@@ -70,11 +95,12 @@ def _raise(base: Any, exponent: Any) -> Any:
         return arithmetic.power(base, exponent)
     if exponent == 0:
         return 1
-    result = arithmetic.power(base, exponent)
-    return result if exponent == int(exponent) else round_to_double(result)
+    if exponent == int(exponent):
+        return arithmetic.power(base, exponent)
+    return round_to_double(arithmetic.power(read_double(base), read_double(exponent)))
 
 
-CALCULATIONS: Final[dict[str, Callable[[Any, Any], Any]]] = {"*": _multiply, "/": _divide, "**": _raise}
+CALCULATIONS: Final[dict[str, Callable[[Any, Any], Any]]] = {"-": _subtract, "*": _multiply, "/": _divide, "**": _raise}
 
 
 def make_range(low: Any, high: Any, *, low_included: bool, high_included: bool) -> Range | UnaryTest:
@@ -140,17 +166,51 @@ def compile_between(value: Evaluate, low: Evaluate, high: Evaluate) -> Evaluate:
     return evaluate
 
 
-def count_through_fractions(source: Evaluate) -> Evaluate:
-    """Wrap the source of a loop, so that a range of numbers need not have whole ends."""
+def compile_source(source: Evaluate, location: str) -> Evaluate:
+    """Wrap the source of a loop, which must be a list or a range of numbers. These need not be whole."""
 
     def evaluate(frame: Frame) -> Any:
         value = source(frame)
         ends = {type(value.low), type(value.high)} if type(value) is Range else set()
-        if not ends or ends == {int} or not ends <= NUMBER_TYPES:
+        if type(value) is list or ends == {int}:
             return value
+        if not ends or not ends <= NUMBER_TYPES:
+            raise OperationError(f"a loop needs a list or a range of numbers, not {describe_type(value)}{location}")
         count = int(abs(arithmetic.subtract(value.high, value.low))) + 1
         frame.context.spend(count)
         step = 1 if value.low <= value.high else -1
         return [arithmetic.drop_scale(arithmetic.add(value.low, step * position)) for position in range(count)]
 
     return evaluate
+
+
+def compile_filter(subject: Evaluate, condition: Evaluate, steps: int, location: str, *, is_call: bool) -> Evaluate:
+    """Compile `subject[condition]`. The first item decides whether the condition is a position."""
+
+    def evaluate(frame: Frame) -> Any:
+        items = subject(frame)
+        if type(items) is not list:
+            raise OperationError(f"[ ] does not work for {describe_type(items)}{location}")
+        if is_call and not items:
+            return []
+        first = condition(scope_of_item(items[0] if items else None, frame))
+        if type(first) in NUMBER_TYPES:
+            position = math.floor(first)
+            if not position or abs(position) > len(items):
+                raise OperationError(f"there is no item {position}{location}")
+            return items[position - 1 if position > 0 else position]
+        frame.context.spend(steps * len(items))
+        kept = items[:1] if first is True else []
+        return kept + [item for item in items[1:] if condition(scope_of_item(item, frame)) is True]
+
+    return evaluate
+
+
+def compile_time(source: str) -> Evaluate:
+    """Compile a literal such as `@"P1D"`, which is null if Camunda 7 cannot read its text."""
+    try:
+        value = mark_time(read_temporal(unquote(read_tokens(source)[1].text)))
+    except ValueError as error:
+        reason = str(error)
+        return lambda frame: frame.context.null(reason)
+    return lambda frame: value

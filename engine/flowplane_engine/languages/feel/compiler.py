@@ -9,10 +9,11 @@ from typing import Any
 
 from flowplane_engine.languages.feel import arithmetic, camunda7, syntax
 from flowplane_engine.languages.feel.chance import CHANCE
-from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope
+from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope, scope_of_item
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
 from flowplane_engine.languages.feel.functions import FUNCTIONS, compile_call
 from flowplane_engine.languages.feel.loops import Loop, compile_for, compile_quantifier
+from flowplane_engine.languages.feel.names import has_dependent_sources
 from flowplane_engine.languages.feel.opaque import OPAQUE, guard_opaque, refuse_opaque
 from flowplane_engine.languages.feel.operators import (
     compile_membership,
@@ -106,7 +107,9 @@ class Compiler:
     # Values
 
     def literal(self, node: syntax.Literal) -> Evaluate:
-        value = camunda7.mark_time(node.value) if self._is_camunda7 else node.value
+        if self._is_camunda7 and node.source.startswith("@"):
+            return camunda7.compile_time(node.source)
+        value = node.value
         return lambda frame: value
 
     def name(self, node: syntax.Name) -> Evaluate:
@@ -202,11 +205,12 @@ class Compiler:
 
     def negation(self, node: syntax.Negation) -> Evaluate:
         operand, location = self.compile(node.operand), self._location(node)
+        negate = camunda7.negate if self._is_camunda7 else partial(arithmetic.multiply, -1)
 
         def evaluate(frame: Frame) -> Any:
             value = operand(frame)
             try:
-                return arithmetic.multiply(value, -1)
+                return negate(value)
             except OPERATION_ERRORS:
                 return refuse(frame, "-", (value,), location)
 
@@ -269,7 +273,9 @@ class Compiler:
     def filter(self, node: syntax.Filter) -> Evaluate:
         subject, location = self.compile(node.subject), self._location(node)
         condition, steps = self._compile_repeated({"item"}, node.condition)
-        is_strict = not self._is_camunda7
+        if self._is_camunda7:
+            is_call = type(node.condition) is syntax.Call
+            return camunda7.compile_filter(subject, condition, steps, location, is_call=is_call)
 
         def evaluate(frame: Frame) -> Any:
             value: Any = subject(frame)
@@ -279,8 +285,7 @@ class Compiler:
             kept: list[Any] = []
             is_charged = False
             for item in items or [None]:
-                scope = Scope({"item": item}, frame)
-                result = condition(Scope(item, scope) if type(item) is dict else scope)
+                result = condition(scope_of_item(item, frame))
                 if type(result) in arithmetic.NUMBER_TYPES:
                     index = int(result)
                     if index == 0:
@@ -293,7 +298,7 @@ class Compiler:
                     is_charged = True
                 if result is True:
                     kept.append(item)
-                elif result is not False and result is not None and is_strict:
+                elif result is not False and result is not None:
                     refuse_condition(result, location)
             return kept if items else []
 
@@ -352,10 +357,11 @@ class Compiler:
     def loop(self, node: syntax.Loop) -> Evaluate:
         outer_names, outer_uses_partial = len(self._defined), self._uses_partial
         self._defined.append({"partial"})
+        location = self._location(node)
         sources = []
         for name, source in node.sources:
             items = self.compile(source)
-            sources.append((name, camunda7.count_through_fractions(items) if self._is_camunda7 else items))
+            sources.append((name, camunda7.compile_source(items, location) if self._is_camunda7 else items))
             self._defined.append({name})
         self._uses_partial = False
         body, steps = self._compile_repeated(set(), node.body)
@@ -363,7 +369,8 @@ class Compiler:
         self._uses_partial = outer_uses_partial or uses_partial
         del self._defined[outer_names:]
 
-        loop = Loop(sources, body, steps, self._location(node))
+        checks_all = self._is_camunda7 and not has_dependent_sources(node)
+        loop = Loop(sources, body, steps, location, checks_all)
         return (
             compile_for(loop, uses_partial=uses_partial) if node.kind == "for" else compile_quantifier(node.kind, loop)
         )

@@ -140,3 +140,9 @@ class Scope:
 Frame = Context | Scope
 Evaluate = Callable[[Frame], Any]
 """A compiled part of an expression."""
+
+
+def scope_of_item(item: Any, frame: Frame) -> Scope:
+    """Return what the condition of a filter sees: the name `item`, and the entries of an item that is a context."""
+    scope = Scope({"item": item}, frame)
+    return Scope(item, scope) if type(item) is dict else scope

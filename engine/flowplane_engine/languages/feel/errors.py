@@ -20,6 +20,10 @@ class OperationError(EvaluationError):
     """
 
 
+class NumberTooLarge(OperationError):
+    """An operation whose result is beyond the range of numbers."""
+
+
 OPERATION_ERRORS = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError)
 """What Python raises for an operation that has no result."""
 

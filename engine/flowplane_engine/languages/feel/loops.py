@@ -23,11 +23,17 @@ class Loop(NamedTuple):
     steps: int
     """The cost of one iteration."""
     location: str
+    checks_all: bool
+    """Whether the sources after an empty one are evaluated too, and so can fail the loop."""
 
     def iterate(self, frame: Frame, position: int = 0) -> Iterator[Any]:
         """Evaluate the body for each combination of items. The last variable changes fastest."""
         name, source = self.sources[position]
-        for item in _items_of(source(frame), frame, self.steps):
+        items = _items_of(source(frame), frame, self.steps)
+        if self.checks_all and not items:
+            for _, later in self.sources[position + 1 :]:
+                later(frame)
+        for item in items:
             scope = Scope({name: item}, frame)
             if position + 1 < len(self.sources):
                 yield from self.iterate(scope, position + 1)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.feel import syntax
@@ -33,6 +32,16 @@ def find_tested_variables(tests: UnaryTests) -> frozenset[str]:
     return frozenset(_find_names(tests.list_nodes(), frozenset("?")))
 
 
+def has_dependent_sources(loop: syntax.Loop) -> bool:
+    """Return whether a source of a loop reads or repeats the variable of an earlier one."""
+    earlier: set[str] = set()
+    for name, source in loop.sources:
+        if earlier and (name in earlier or not earlier.isdisjoint(_find_names(source, frozenset()))):
+            return True
+        earlier.add(name)
+    return False
+
+
 def _find_names(part: object, defined: frozenset[str]) -> Iterator[str]:
     match part:
         case syntax.Name() if part.name not in defined:
@@ -54,8 +63,7 @@ def _find_names(part: object, defined: frozenset[str]) -> Iterator[str]:
                 yield from _find_names(value, defined)
                 defined |= {name}
         case syntax.Node():
-            for field in fields(part):
-                yield from _find_names(getattr(part, field.name), defined)
+            yield from _find_names(syntax.list_children(part), defined)
         case list():
             for item in part:
                 yield from _find_names(item, defined)

@@ -7,11 +7,12 @@ raise an OperationError: a model that compares text with a number must not conti
 from __future__ import annotations
 
 from collections.abc import Callable
+from decimal import Overflow
 from typing import Any, NoReturn
 
 from flowplane_engine.languages.feel import arithmetic, camunda7
 from flowplane_engine.languages.feel.context import Evaluate, Frame
-from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, OperationError
+from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, NumberTooLarge, OperationError
 from flowplane_engine.languages.feel.values import COMPARE, ORDERED_TYPES, describe_type, equals, is_in
 
 _CALCULATE: dict[str, Callable[[Any, Any], Any]] = {
@@ -129,6 +130,8 @@ def _compile_calculation(
             result = calculate(first, second)
         except ZeroDivisionError:
             raise OperationError(f"division by zero{location}") from None
+        except Overflow:
+            raise NumberTooLarge(f"{operator} has no result for these values{location}") from None
         except ArithmeticError:
             raise OperationError(f"{operator} has no result for these values{location}") from None
         except OPERATION_ERRORS:

@@ -9,8 +9,8 @@ from flowplane_engine.languages.feel import arithmetic
 from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.days import DAY, HOUR, MINUTE, SECOND, date_of, weekday_of
 from flowplane_engine.languages.feel.opaque import OPAQUE, refuse_opaque
-from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
-from flowplane_engine.languages.feel.values import Range
+from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration
+from flowplane_engine.languages.feel.values import Range, type_name
 
 _Read = Callable[[Any], Any]
 
@@ -90,4 +90,9 @@ def read_property(value: Any, name: str, context: Context) -> Any:
     if type(value) is dict:
         context.check_absent(value, name)
         return value.get(name)
-    return None if value is None or type(value) in WITHOUT_PROPERTIES else _PARTS[type(value)][name](value)
+    if value is None or type(value) in WITHOUT_PROPERTIES:
+        return None
+    parts = _PARTS[type(value)]
+    if name not in parts and isinstance(value, Temporal) and value.is_java:
+        return context.null(f"a {type_name(value)} has no {name!r}")
+    return parts[name](value)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any
 
 
@@ -165,3 +165,18 @@ class RangeLiteral(Node):
     low_included: bool
     high_included: bool
     is_bare: bool
+
+
+def list_children(node: Node) -> list[Node]:
+    """Return the parts of which a node consists, in the order of the text."""
+    return [child for field in fields(node) for child in _list_nodes(getattr(node, field.name))]
+
+
+def _list_nodes(value: object) -> list[Node]:
+    if isinstance(value, Node):
+        return [value]
+    if isinstance(value, dict):
+        return list(value.values())
+    if isinstance(value, list | tuple):
+        return [node for item in value for node in _list_nodes(item)]
+    return []

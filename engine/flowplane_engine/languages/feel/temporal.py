@@ -27,6 +27,11 @@ class Temporal:
         self.zone = zone
         self.is_java = False
 
+    @property
+    def exact_position(self) -> int:
+        """The position with the part of a time that is finer than the engine's clock."""
+        return self.position + self._details[0]
+
     def is_comparable(self, other: object) -> bool:
         """Return whether the other has the same type, and a time zone exactly if this has one."""
         return isinstance(other, type(self)) and (self.zone is None) == (other.zone is None)
@@ -90,14 +95,17 @@ class Time(Temporal):
 
     __slots__ = ("nanosecond",)
 
-    def __init__(self, nanosecond: int, zone: Zone = None) -> None:
-        super().__init__(_to_ms(nanosecond) - offset_of(zone, 0, nanosecond) * SECOND, zone)
+    def __init__(self, nanosecond: int, zone: Zone = None, offset: int | None = None) -> None:
+        """A region does not tell the offset of a time without a day. By default, it is that of 1970-01-01."""
+        if offset is None:
+            offset = offset_of(zone, 0, nanosecond)
+        super().__init__(_to_ms(nanosecond) - offset * SECOND, zone)
         self.nanosecond = nanosecond
 
     @property
     def offset(self) -> int:
         """The seconds that it is ahead of UTC."""
-        return offset_of(self.zone, 0, self.nanosecond)
+        return (_to_ms(self.nanosecond) - self.position) // SECOND
 
     @property
     def _details(self) -> tuple[int, int, str]:
@@ -154,6 +162,8 @@ class MonthsDuration(Temporal):
 
     def __str__(self) -> str:
         years, months = divmod(abs(self.position), 12)
+        if self.is_java and not self.position:
+            return "P0Y"
         text = (f"{years}Y" if years else "") + (f"{months}M" if months or not years else "")
         return f"{'-' if self.position < 0 else ''}P{text}"
 
@@ -164,7 +174,11 @@ class TimeDuration(Temporal):
     __slots__ = ()
 
     def __str__(self) -> str:
-        return self._write(*divmod(abs(self.position), DAY))
+        if not self.is_java:
+            return self._write(*divmod(abs(self.position), DAY))
+        # Camunda 7 rounds down to whole seconds.
+        whole = self.position - self.position % SECOND
+        return self._write(*divmod(abs(whole), DAY)) if whole else "P0D"
 
     def write_iso(self) -> str:
         """Write days as hours, as Java does."""

@@ -97,10 +97,11 @@ def _shift(start: Any, duration: Any, sign: int) -> Temporal:
         if isinstance(start, Date):
             return Date((start.position + distance) // DAY)
         if isinstance(start, Time):
-            return Time((start.nanosecond + distance) % DAY, start.zone)
+            return Time((start.nanosecond + distance) % DAY, start.zone, start.offset if start.is_java else None)
         if isinstance(start, DateTime):
             if isinstance(start.zone, str):  # real time goes by: summer time may begin or end in between
-                return DateTime.from_utc(start.position + distance, start.zone)
+                position = start.exact_position if start.is_java else start.position
+                return DateTime.from_utc(position + distance, start.zone)
             local = start.day * DAY + start.nanosecond + distance
             return DateTime(local // DAY, local % DAY, start.zone)
     raise TypeError("this cannot be moved by a duration")

@@ -100,7 +100,7 @@ class UnaryTests:
     def list_nodes(self) -> list[syntax.Node]:
         """Return the syntax of the tests, unless the cell is a plain value."""
         is_plain = self.text in ("", "-") or PLAIN_TEST.fullmatch(self.text)
-        return [] if is_plain or self.error else list(self._parse(Parser(self.text)))
+        return [] if is_plain or self.error else parse_tests(self.text)
 
     def read_constants(self) -> ConstantTests | None:
         """Return the tests if they consist of literals. An empty cell is the negation of no test."""
@@ -118,14 +118,6 @@ class UnaryTests:
             return None
         return ConstantTests(values, self._is_negated)
 
-    def _parse(self, parser: Parser) -> Iterator[syntax.Node]:
-        self._is_negated = _is_one_negation(self.text)
-        if self._is_negated:
-            parser.advance()
-            parser.advance()
-        for _ in parser.separated(")" if self._is_negated else ""):
-            yield parser.parse_test()
-
     def _compile(self) -> None:
         if plain := PLAIN_TEST.fullmatch(self.text):
             with suppress(ValueError):
@@ -133,7 +125,8 @@ class UnaryTests:
                 self._tests.append(CompiledTest(lambda _: value, is_literal=True, is_condition=False))
                 return
         parser = Parser(self.text)
-        for node in self._parse(parser):
+        self._is_negated = _is_one_negation(self.text)
+        for node in _read_tests(parser, is_negated=self._is_negated):
             compiler = Compiler(self.text, {INPUT, *self._functions}, is_camunda7=self.is_camunda7)
             evaluate = compiler.compile_whole(node)
             self.is_recent |= parser.is_recent or compiler.is_recent
@@ -183,6 +176,19 @@ class UnaryTests:
                 has_null = value is None or (isinstance(result, UnaryTest) and result.operand is None)
                 return Outcome.UNKNOWN if has_null else Outcome.OTHER_TYPE
         return Outcome.PASSED if passes else Outcome.FAILED
+
+
+def parse_tests(text: str) -> list[syntax.Node]:
+    """Return the syntax of a cell's tests, without the negation of them all. Raises `FeelSyntaxError`."""
+    return list(_read_tests(Parser(text), is_negated=_is_one_negation(text)))
+
+
+def _read_tests(parser: Parser, *, is_negated: bool) -> Iterator[syntax.Node]:
+    if is_negated:
+        parser.advance()
+        parser.advance()
+    for _ in parser.separated(")" if is_negated else ""):
+        yield parser.parse_test()
 
 
 def _is_constant(test: CompiledTest, value: Any) -> bool:

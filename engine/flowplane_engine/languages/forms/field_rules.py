@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import regex  # type: ignore[import-untyped]
 
-from flowplane_engine.languages.feel.functions.pattern_size import check_pattern_size
+from flowplane_engine.languages.feel.pattern_limits import check_pattern_size
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

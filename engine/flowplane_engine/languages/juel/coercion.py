@@ -13,6 +13,7 @@ from uuid import UUID
 import msgspec
 
 from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.feel.java.texts import BLANKS
 from flowplane_engine.languages.juel.java_times import Constant, JavaTime, write_time
 from flowplane_engine.languages.juel.moments import format_moment, in_zone, to_millis, write_iso
 from flowplane_engine.languages.juel.object_types import read_object_type
@@ -30,12 +31,9 @@ from flowplane_engine.languages.juel.values import (
     wrap,
 )
 
-# Java's `trim` removes every character up to the space.
-BLANKS: Final = "".join(map(chr, range(33)))
 _CHARACTERS_PER_STEP: Final = 50
 _WHOLE: Final = re.compile(r"[-+]?\d{1,100}")
 _DOUBLE: Final = re.compile(r"[-+]?(?:NaN|Infinity|(?:\d++\.?\d*+|\.\d++)(?:[eE][-+]?\d++)?[dDfF]?)", re.ASCII)
-_BEYOND_16_BITS: Final = re.compile("[\U00010000-\U0010ffff]")
 
 
 def spend_on_texts(context: Context, *values: Any) -> None:
@@ -165,19 +163,3 @@ def _shorten_float(number: Float) -> float:
             if make_float(shorter) == number:
                 return shorter
     return float(f"{number:.8e}")
-
-
-def to_units(text: str, context: Context) -> str:
-    """Return a text with one character for each UTF-16 unit, by which Java counts and compares."""
-
-    def split(found: re.Match[str]) -> str:
-        context.spend(1)
-        offset = ord(found[0]) - 0x10000
-        return chr(0xD800 + offset // 0x400) + chr(0xDC00 + offset % 0x400)
-
-    return text if text.isascii() else _BEYOND_16_BITS.sub(split, text)
-
-
-def from_units(units: str) -> str:
-    """Undo `to_units`. Half a character becomes the replacement character, since JSON cannot hold it."""
-    return units.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")

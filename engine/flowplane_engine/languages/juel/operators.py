@@ -10,6 +10,7 @@ from typing import Any, Final
 from uuid import UUID
 
 from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.feel.java.texts import to_units
 from flowplane_engine.languages.juel.big_numbers import (
     compute_big_integers,
     compute_decimals,
@@ -22,7 +23,6 @@ from flowplane_engine.languages.juel.coercion import (
     to_boolean,
     to_double,
     to_text,
-    to_units,
     to_whole,
 )
 from flowplane_engine.languages.juel.guesses import find_key, match_classes

@@ -208,7 +208,10 @@ EXAMPLES = {
         decisions(literal("it", "year", "order.year")),
     ],
     Expressions.CHARACTER_NUMBER: [with_input("${'a/b'.lastIndexOf(47)}")],
-    Expressions.JAVA_PATTERN: [with_input(r"${'a'.matches('\\p{javaLowerCase}')}")],
+    Expressions.JAVA_PATTERN: [
+        with_input(r"${'a'.matches('\\p{javaLowerCase}')}"),
+        decisions(literal("it", "valid", r'matches(name, "\\p{javaLowerCase}")')),
+    ],
     Expressions.TYPED_VALUE_AS_TEXT: [
         with_input("It is ${execution.getVariableTyped('v')}"),
         with_input("${execution.getVariableLocalTyped('v').toString()}"),
@@ -226,6 +229,7 @@ EXAMPLES = {
         decisions(literal("it", "text", "to json(amounts)")),
         decisions(literal("it", "sorted", "sort(concatenate([3, 1], amounts))")),
         decisions(literal("it", "whole", "round half up(max(a, b))")),
+        decisions(literal("it", "rest", "sublist(list: amounts, start position: 2)")),
     ],
     Decisions.SEARCH_OF_INPUT: [
         decisions(table("it", "tags", {"b": "integer"}, [['"a" in ?', "1"]])),
@@ -233,5 +237,24 @@ EXAMPLES = {
     ],
     Decisions.STRING_OF_DOUBLE: [decisions(literal("it", "text", "string(amount * 3)"))],
     Decisions.ORDER_OF_ENTRIES: [decisions(literal("it", "first", "get entries(limits)[1]"))],
-    Decisions.WORD_CHARACTERS: [decisions(literal("it", "valid", r'matches(name, "^\\w+$")'))],
+    Decisions.HIDDEN_INPUT: [
+        decisions(table("it", "amounts", {"b": "integer"}, [["sum(?) > 100", "1"]])),
+        decisions(table("it", "a", {"b": "integer"}, [["not(list contains([? + 1], 2))", "1"]])),
+    ],
+    Decisions.GROUPING: [
+        decisions(literal("it", "valid", 'active and kind in ["a", "b"] and paid')),
+        decisions(table("it", "a", {"b": "integer"}, [["? in allowed or urgent", "1"]])),
+        decisions(literal("it", "valid", "a + b instance of number")),
+    ],
+    Decisions.DEPENDENT_LOOP: [decisions(literal("it", "all", "for it in orders, line in it return line"))],
+    Decisions.RANGE_AS_VALUE: [
+        decisions(literal("it", "limits", "{low: [1..3]}")),
+        decisions(table("it", "a", {"b": "integer"}, [["[[1..3], < 0]", "1"]])),
+    ],
+    Decisions.FUNCTION_AS_VALUE: [decisions(literal("it", "all", "{less: function(a, b) a < b, b: sort(all, less)}"))],
+    Decisions.NAME_WITH_SPACES: [decisions(literal("it", "tax", "gross income * 2"))],
+    Decisions.ESCAPE: [
+        decisions(table("it", "a", {"b": "integer"}, [[r'"M\u00fcller"', "1"]])),
+        decisions(literal("it", "found", r'matches(name, "\bword")')),
+    ],
 }

@@ -68,6 +68,13 @@ ALIKE = {
     "a date in numbers": with_input("${dateTime().toString(&quot;yyyy-MM-dd 'END'&quot;).length()}"),
     "a part of a text": with_input("${name.split(',')[0]}"),
     "a loop that writes contexts": decisions(literal("it", "all", "for id in ids return {id: id}")),
+    "a search in parentheses": decisions(literal("it", "valid", "(a in all) and b in (1, 2) and c in [1..3] and d")),
+    "independent lists of a loop": decisions(literal("it", "all", "for a in all, b in 1..3 return a + b")),
+    "ranges as tests and arguments": decisions(
+        table("it", "a", {"b": "integer"}, [["not([a..3], < b)", "1"], ["during(?, [1..3]) and count(?) > 1", "2"]])
+    ),
+    "a function that sorts": decisions(literal("it", "all", "sort(`gross income`, function(a, b) a < b)")),
+    "a pattern with escapes": decisions(literal("it", "found", r'matches(name, "\\b\\w+\.\n")')),
     "an output of another type": decisions(table("it", "a", {"b": "integer"}, [["", "1"]])),
     "a typed value that is passed on": with_input("${execution.getVariableTyped('v')}"),
     "the value of a typed value": with_input("It is ${execution.getVariableTyped('v').value}"),

@@ -1,12 +1,14 @@
 """FEEL in a decision has the results of Camunda 7.24.0, which must pass these tests too in the suite `servers`."""
 
 import random
+from itertools import batched, islice
 from xml.sax.saxutils import escape
 
 import pytest
+from flowplane_engine.languages.feel import Expression
 from tests.core.camunda7.build import decisions, literal, node, table
+from tests.node.camunda7 import feel_cases, feel_texts
 from tests.node.camunda7.client import new_name
-from tests.node.camunda7.feel_cases import CALLED, OPERANDS, OPERATIONS, list_calls, list_operations
 from tests.node.camunda7.own_classes import GIVEN, deploy, read, show
 from tests.seeds import sample
 
@@ -39,6 +41,44 @@ RESULTS = {
     'substring("abc", 0)': "",
     'split("ab", "")': ["a", "b", ""],
     'matches("A", "a", "iu")': True,
+    'matches("É", "é", "i")': False,
+    r'matches("é", "\\w")': False,
+    r'matches("b\n", "b$")': True,
+    'extract("ab", "|a")': ["", "", ""],
+    'string length("😀")': 2,
+    'trim("\u00a0a ")': "\u00a0a",
+    'number("1.5", null, ",")': 1.5,
+    'duration("PT1H-30M").minutes': 30,
+    'string(duration("PT0.5S"))': "P0D",
+    'time("10:00:00Z") - time("11:00:00Z") = duration("PT1H")': True,
+    'time("10:00:00.0005") - time("10:00:00") = duration("PT0.0005S")': True,
+    'time(date and time("2030-07-01T10:00:00@Europe/Berlin")).time offset.hours': 2,
+    'time("10:00:00@Europe/London").time offset.hours': 0,
+    "log(1.1)": 0.09531017980432493,
+    "[][count([])]": [],
+    "[{a: null}, {a: 1}][a]": [],
+    "[day].days": [None],
+    "sum(5)": 5,
+    # These have a value in the standard's FEEL.
+    "count(5)": None,
+    "abs([-1])": None,
+    "{a: 1}[1]": None,
+    "for x in 5 return x": None,
+    "for x in [], y in null return x": None,
+    'some x in date("2030-01-01")..date("2030-01-02") satisfies true': None,
+    'date("2030-01-08T09:00:00")': None,
+    "date and time(day)": None,
+    'time("10:00Z")': None,
+    'duration("p1y")': None,
+    '@"P1W"': None,
+    '-duration("P1D")': None,
+    'sum([duration("P1D")])': None,
+    'mode(["a"])': None,
+    f'{UTC} - date("2030-01-01")': None,
+    'before("a", "b")': None,
+    'matches("a", "a", null)': None,
+    'matches("{", "{")': None,
+    'replace("a", "a", "$")': None,
 }
 # The class and the text of what each formula gives to Java.
 IN_JAVA = {
@@ -69,6 +109,25 @@ def test_an_expression_has_the_same_result(api, name):
     (found,) = evaluate(api, name, literal(name, "result", f"[{', '.join(RESULTS)}]"))
 
     assert dict(zip(RESULTS, found, strict=True)) == RESULTS
+
+
+@pytest.mark.parametrize(
+    ("formula", "reason"),
+    [
+        ("10 ** 7000", "has no result"),
+        ('number("1e7000")', "has no result"),
+        (r'matches("a", "\\p{javaLowerCase}")', "is not supported"),
+        (r'matches("a", "(\\2|(a))+")', "cannot refer to its group 2"),
+        ('matches("a", "(?x)(a{999}) # and again\\n {999}")', "too many repetitions"),
+    ],
+)
+def test_what_only_camunda_7_can_calculate_fails_and_is_not_null(ours, name, formula, reason):
+    ours.deploy(decisions(literal(name, "result", formula)), "rules.dmn")
+
+    answer = ours.send("POST", f"decision-definition/key/{name}/evaluate", json={"variables": {}})
+
+    assert not answer.is_success
+    assert reason in answer.json()["message"]
 
 
 @pytest.mark.parametrize("formula", IN_JAVA)
@@ -156,32 +215,56 @@ def evaluate_each(api, formulas):
     return evaluate_each(api, formulas[:half]) | evaluate_each(api, formulas[half:]) if half else {}
 
 
-def compare(ours, theirs, formulas):
-    """Null in Camunda 7 may be a failure, where the manual lists that the engine accepts more."""
-    for first in range(0, len(formulas), 100):
-        expected = evaluate_each(theirs, formulas[first : first + 100])
-        expected = {formula: it for formula, it in expected.items() if it is not None or " in " in formula}
-        # Another row of the manual: Camunda 7 finds no context that the expression has written.
-        expected = {formula: it for formula, it in expected.items() if not is_search_for_context(formula)}
-        if expected:
-            found = evaluate_each(ours, list(expected))
-            # A year before 1 gives an incident.
-            assert all(it.startswith("date(") for it in expected.keys() - found.keys())
-            assert found == {formula: expected[formula] for formula in found}
-
-
-def is_search_for_context(formula):
-    return formula.startswith(("list contains", "index of")) and "{" in formula
+def is_compared(formula):
+    """Leave out what a deployment refuses or warns of. Camunda 7 also finds no context that the formula has written."""
+    is_search_for_context = "{" in formula and any(it in formula for it in ("list contains", "index of", " in "))
+    is_refused = Expression(f"={formula}", is_cached=False, is_camunda7=True).error
+    return not (is_search_for_context or is_refused or feel_cases.is_warned(formula))
 
 
 @WITH_CAMUNDA7
-@pytest.mark.parametrize("count", sample([60, len(OPERANDS) ** 2], in_ci=[60]))
-@pytest.mark.parametrize("template", OPERATIONS)
-def test_a_generated_operation(ours, api, template, count):
-    compare(ours, api, random.Random(template).sample(list_operations(template), count))
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("count", sample([200, 20_000], in_ci=[200]))
+@pytest.mark.parametrize(
+    "generate",
+    [
+        feel_cases.list_operations,
+        feel_cases.list_constructs,
+        feel_cases.list_edges,
+        feel_cases.list_chains,
+        feel_cases.list_calls,
+        feel_cases.list_miscalls,
+        feel_cases.list_inputs,
+        feel_cases.list_nested,
+        feel_texts.list_times,
+        feel_texts.list_durations,
+        feel_texts.list_numbers,
+        feel_texts.list_strings,
+        feel_texts.list_searches,
+    ],
+)
+def test_generated_formulas_have_the_same_results_and_the_same_nulls(ours, api, generate, count):
+    candidates = sorted(set(generate()))
+    random.Random(1).shuffle(candidates)
+    formulas = list(islice(filter(is_compared, candidates), count))
+    compared = 0
+    for batch in batched(formulas, 100, strict=False):
+        expected = evaluate_each(api, batch)
+        found = evaluate_each(ours, list(expected))
+        # A year before 1 gives an incident, and so does a reference to a group that has not begun.
+        assert all("date(" in it or r"\\1" in it for it in expected.keys() - found.keys())
+        assert found == {formula: expected[formula] for formula in found}
+        compared += len(found)
+    assert compared > len(formulas) / 2
 
 
 @WITH_CAMUNDA7
-@pytest.mark.parametrize("count", sample([4, 150], in_ci=[4]))
-def test_generated_calls(ours, api, count):
-    compare(ours, api, [call for function in CALLED for call in list_calls(function, count)])
+@pytest.mark.parametrize("value", sample(feel_cases.OPERANDS, in_ci=["1", "null", "[1]", '"abca"']))
+def test_a_value_passes_the_same_generated_cells(ours, api, name, value):
+    cells = [it for it in feel_cases.list_cells() if not ("{" in it + value and "list contains" in it)]
+    rules = [(cell, str(number)) for number, cell in enumerate(cells)]
+    decision = table(name, escape(value), {"result": "integer"}, rules, source_type="", hitPolicy="COLLECT")
+
+    found, expected = ([cells[number] for number in evaluate(it, name, decision)] for it in (ours, api))
+
+    assert found == expected

@@ -382,8 +382,8 @@ class Expressions(Difference):
         reason=_DEPENDS_ON_VALUES,
     )
     JAVA_PATTERN = Warned(
-        "Regular expressions run in FEEL's library,",
-        r"which lacks Java's own classes such as `\p{javaLowerCase}`.",
+        "Regular expressions lack Java's own classes,",
+        r"such as `\p{javaLowerCase}`. These fail, and so do `\N{…}` and a reference to a group that has not ended.",
         place="an element whose pattern has such a class",
         warning="has one of Java's own classes in the pattern {pattern}, which fails here: use a Unicode class",
     )
@@ -408,12 +408,6 @@ class Expressions(Difference):
 class Decisions(Difference):
     """Decisions."""
 
-    WORD_CHARACTERS = Warned(
-        r"`\w` matches the letters of all alphabets,",
-        "and not only those of English.",
-        place="a decision whose pattern has it",
-        warning=r"has \w in a pattern, which also matches letters such as é, unlike in Camunda 7: write [a-zA-Z0-9_]",
-    )
     WRITTEN_CONTEXT = Warned(
         "`list contains`, `index of` and `in` find a context by its entries.",
         "Camunda 7 finds no equal of a context that the expression itself has written, as in `{id: 7} in items`.",
@@ -428,6 +422,14 @@ class Decisions(Difference):
         place="a decision with such a search",
         warning="searches the input of a cell with in, which works here, but not in Camunda 7: "
         "write list contains(?, value), which is the same in both",
+    )
+    HIDDEN_INPUT = Warned(
+        "`sum(?) > 100` reads the input of its cell.",
+        "In Camunda 7, `?` has no value inside a list, a context, a function or the result of `for`, or as an argument "
+        "of a function that takes any number of them, such as `sum` and `max`.",
+        place="a decision with `?` at such a place",
+        warning="reads ? in {part}, which works here, but not in Camunda 7: "
+        "write the column's expression in place of ?, which is the same in both",
     )
     ORDER_OF_ENTRIES = Warned(
         "A context keeps the order of its entries,",
@@ -447,17 +449,50 @@ class Decisions(Difference):
     FURTHER_FUNCTION = Warned(
         "FEEL has functions that Camunda 7 lacks,",
         "and for which it gives null: `cycle`, `from base64`, `from json`, `fromAi`, `is`, `list replace`, `range` and "
-        "`to json`. So it does for `sort` without a function, and for `round up` and its relatives without a scale.",
+        "`to json`. So it does for `sort` without a function, `round up` and its relatives without a scale, `count` of "
+        "several arguments, and for the names of some parameters, such as those of `sublist`.",
         place="a decision with such a call",
-        warning="calls {name}() in a way that works here, and gives null in Camunda 7: check the decision's results",
+        warning="calls {part}() in a way that works here, and can give null in Camunda 7: check the decision's results",
     )
-    FURTHER_ARGUMENTS = Unwarned(
-        "FEEL accepts some arguments for which Camunda 7 fails with null.",
-        "A single value in place of a list counts as a list of one, so `count(5)` is 1. Durations have a `sum` and can "
-        "be negated, a range is a value inside its expression, and `date`, `time` and `date and time` convert each "
-        "other's texts and values. An optional argument may be null, a duration may have weeks, and the replacement "
-        "of `replace` may have a `$` that names no group.",
-        reason=_DEPENDS_ON_VALUES,
+    GROUPING = Warned(
+        "`x in list and y` means `(x in list) and y`,",
+        "while Camunda 7 reads `x in (list and y)`, and likewise with any other operator after the list. It also reads "
+        "`a + b instance of number` as `(a + b) instance of number`.",
+        place="a decision with such an expression",
+        warning="has {part}, whose operators Camunda 7 applies in another order: "
+        "add parentheses, which are the same in both",
+    )
+    DEPENDENT_LOOP = Warned(
+        "A list of a loop can read the loop's earlier variables,",
+        "as in `for order in orders, line in order.lines`. In Camunda 7, it does not see them.",
+        place="a decision with such a loop",
+        warning="has the loop {part}, in which a list depends on an earlier variable of the loop, which Camunda 7 does "
+        "not see there: write one loop inside another, which is the same in both",
+    )
+    RANGE_AS_VALUE = Warned(
+        "A range can be an item of a list or a context, or an operand.",
+        "Camunda 7 has ranges only as a test, in a loop, and as arguments of functions such as `during`.",
+        place="a decision with a range at another place",
+        warning="uses {part} as a value, which works here, but not in Camunda 7: check the decision's results",
+    )
+    FUNCTION_AS_VALUE = Warned(
+        "A function in a context is a value,",
+        "which can call itself and be passed to another function. In Camunda 7, only later entries can call it.",
+        place="a decision that defines a function outside of `sort`",
+        warning="defines {part}, which Camunda 7 can neither pass on nor let call itself: check the decision's results",
+    )
+    NAME_WITH_SPACES = Warned(
+        "A name can have several words without backticks.",
+        "Camunda 7 fails then, or finds an operator in a word, and so reads `gross income` as `gross in come`.",
+        place="a decision in which Camunda 7 would find such an operator",
+        warning="has the name {part}, in which Camunda 7 reads an operator: "
+        "put it between backticks, which is the same in both",
+    )
+    ESCAPE = Warned(
+        r"`\u00e4` in a text is the letter ä, and `\b` and `\f` stay as they are.",
+        r"Camunda 7 keeps the first, and makes control characters of the others. It also keeps an escape after `\\`.",
+        place="a decision with such a text",
+        warning="has the text {part}, whose backslash Camunda 7 reads in another way: check the decision's results",
     )
     JAVA_OBJECT = Unwarned(
         "FEEL fails when it looks into a Java set, array, UUID or Instant.",
@@ -474,8 +509,9 @@ class Decisions(Difference):
         "Camunda 7 ignores it. A Date, or a text without an offset, is the same in both",
     )
     DETAILS_OF_VALUES = Unwarned(
-        "An emoji has the length 1,",
-        "and the difference of two times has whole milliseconds.",
+        "The last digit of `log`, `exp`, `stddev` or a fractional power can differ,",
+        "because Java does not always round it correctly. Also, a position beyond 2,147,483,647 does not wrap around, "
+        "and `split` does not cut an emoji in half.",
         reason=_DEPENDS_ON_VALUES,
     )
     REFUSED_FEEL = Unwarned(

@@ -1,25 +1,19 @@
-"""Functions that use regular expressions, as XPath defines them and with Java's additions.
-
-They run in the package `regex`, because Python's `re` cannot be stopped: some patterns would take years.
-"""
+"""Functions that use regular expressions, as XPath defines them and with Java's additions."""
 
 from __future__ import annotations
 
 import functools
 import re
-import time
 from collections.abc import Iterator
 from contextlib import suppress
 
 import regex  # type: ignore[import-untyped]
 
 from flowplane_engine.languages.feel.context import Context
-from flowplane_engine.languages.feel.errors import EvaluationError
-from flowplane_engine.languages.feel.functions.pattern_size import check_pattern_size
 from flowplane_engine.languages.feel.functions.registry import builtin
+from flowplane_engine.languages.feel.pattern_limits import MAX_PATTERN_LENGTH, check_pattern_size, find_in_time
 
 _FLAGS = {"s": regex.DOTALL, "m": regex.MULTILINE, "i": regex.IGNORECASE, "x": regex.V1}
-_MAX_LENGTH = 10_000
 _PART = re.compile(r"\\[pP]\{[^}]*\}|\\k<\w+>|\(\?[a-z]*(?:-[a-z]+)?[:)]|[()]|\\.|-?\[|\]|[.$]", re.DOTALL)
 _QUOTED = re.compile(r"\\Q(.*?)(?:\\E|\Z)|\\.", re.DOTALL)
 # A backslash before a quotation mark stays, as in Camunda 8: models escape texts for JSON that way.
@@ -33,8 +27,8 @@ def compile_pattern(pattern: str, flags: str) -> regex.Pattern[str]:
     Raises:
         ValueError: The pattern or a flag is wrong.
     """
-    if len(pattern) > _MAX_LENGTH:
-        raise ValueError(f"a regular expression can have at most {_MAX_LENGTH:,} characters")
+    if len(pattern) > MAX_PATTERN_LENGTH:
+        raise ValueError(f"a regular expression can have at most {MAX_PATTERN_LENGTH:,} characters")
     if not set(flags) <= _FLAGS.keys():
         raise ValueError(f"the valid flags are s, m, i and x, not {flags!r}")
     pattern = _QUOTED.sub(_escape_quoted, pattern)
@@ -122,24 +116,8 @@ def _translate(pattern: str, flags: str) -> str:
 
 
 def search(context: Context, text: str, pattern: str, flags: str | None = None) -> Iterator[regex.Match[str]]:
-    """Iterate over the matches of a pattern, within the context's remaining time for patterns.
-
-    Raises:
-        EvaluationError: The time is over.
-    """
-    matches = compile_pattern(pattern, flags or "").finditer(text, timeout=max(context.pattern_seconds, 1e-6))
-    while True:
-        start = time.process_time()
-        try:
-            match = next(matches, None)
-        except TimeoutError:
-            raise EvaluationError(f"the regular expression {pattern!r} takes too long") from None
-        finally:
-            context.pattern_seconds -= time.process_time() - start
-        if match is None:
-            return
-        context.spend(1)
-        yield match
+    """Iterate over the matches of a pattern. Raises `EvaluationError` if that takes too long."""
+    return find_in_time(context, compile_pattern(pattern, flags or ""), text, pattern)
 
 
 @builtin("matches(input: string, pattern: string, flags?: string|null)", takes_context=True)

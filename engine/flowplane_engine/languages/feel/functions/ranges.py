@@ -75,6 +75,7 @@ _RELATIONS: tuple[tuple[str, str, _Relation], ...] = (  # the relation, the same
     ("overlaps", "", lambda a, b: a.start <= b.end and b.start <= a.end),
     ("coincides", "", lambda a, b: a == b),
 )
+RELATION_NAMES = tuple(name for relation in _RELATIONS for name in relation[:2] if name)
 
 
 def _register_relation(name: str, holds: _Relation, *, is_reversed: bool) -> None:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from decimal import Overflow
 from typing import Any, NamedTuple
 
 from flowplane_engine.languages.feel.context import Evaluate, Frame
-from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, OperationError
+from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, NumberTooLarge, OperationError
 from flowplane_engine.languages.feel.operators import null_on_error, refuse
 from flowplane_engine.languages.feel.values import TYPES
 
@@ -48,19 +49,19 @@ class Builtin(NamedTuple):
             count <= len(self.parameters) or any(parameter.is_repeated for parameter in self.parameters)
         )
 
-    def convert(self, arguments: list[Any]) -> list[Any] | None:
+    def convert(self, arguments: list[Any], *, wraps: bool, unwraps: bool) -> list[Any] | None:
         """Return the arguments as the function takes them, or None if a type does not fit.
 
-        A single value is wrapped if a list is expected, and a one-item list is unwrapped if not.
+        It `wraps` a single value where a list is expected, and `unwraps` a list of one item where none is.
         """
         converted = []
         for index, value in enumerate(arguments):
             types = self.parameters[min(index, len(self.parameters) - 1)].types
             if types is None or type(value) in types:
                 converted.append(value)
-            elif list in types and value is not None:
+            elif wraps and list in types and value is not None:
                 converted.append([value])
-            elif type(value) is list and len(value) == 1 and type(value[0]) in types:
+            elif unwraps and type(value) is list and len(value) == 1 and type(value[0]) in types:
                 converted.append(value[0])
             else:
                 return None
@@ -70,7 +71,7 @@ class Builtin(NamedTuple):
 FUNCTIONS: dict[str, list[Builtin]] = {}
 """The signatures of each built-in function."""
 
-# Those that a decision of Camunda 7 tries first.
+# In a decision of Camunda 7, these replace the signatures with as many arguments.
 _CAMUNDA7_FUNCTIONS: dict[str, list[Builtin]] = {}
 
 _SIGNATURE = re.compile(r"(?P<name>[a-zA-Z0-9 ]+)\((?P<parameters>.*)\)")
@@ -122,10 +123,16 @@ def compile_call(
     if builtins[0].takes_items and len(arguments) > 1 and not names:
         items = arguments
         arguments = [lambda frame: [item(frame) for item in items]]
-    preferred = _CAMUNDA7_FUNCTIONS.get(name, []) if is_camunda7 else []
-    fitting = [builtin for builtin in preferred + builtins if builtin.accepts(len(arguments), names)]
+    replacing = _CAMUNDA7_FUNCTIONS.get(name, []) if is_camunda7 else []
+    fitting = [builtin for builtin in replacing if builtin.accepts(len(arguments), names)]
+    fitting = fitting or [builtin for builtin in builtins if builtin.accepts(len(arguments), names)]
     if not fitting:
         raise ValueError(f"the function is {' or '.join([builtin.signature for builtin in builtins])}")
+    # Camunda 7 takes a single value for a list only where a call may list the items or the lists.
+    is_variadic = fitting[0].takes_items or any(
+        it.is_repeated and list in (it.types or ()) for it in fitting[0].parameters
+    )
+    wraps = not is_camunda7 or (is_variadic and not names)
     if name in _NULL_TESTS:
         arguments = [null_on_error(argument) for argument in arguments]
     if names:
@@ -139,11 +146,13 @@ def compile_call(
         context = frame.context
         context.spend(1 + sum([_size_of(value) for value in values]))
         for function in fitting:
-            converted = function.convert(values)
+            converted = function.convert(values, wraps=wraps, unwraps=not is_camunda7)
             if converted is None:
                 continue
             try:
                 result = function.run(context, *converted) if function.takes_context else function.run(*converted)
+            except Overflow:
+                raise NumberTooLarge(f"{name}() has no result for these values{location}") from None
             except ArithmeticError:
                 raise OperationError(f"{name}() has no result for these values{location}") from None
             except ValueError as error:
