@@ -9,9 +9,9 @@ from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.feel import FeelSyntaxError, syntax, tokens
 from flowplane_engine.languages.feel.camunda7 import INPUT
+from flowplane_engine.languages.feel.free_names import has_dependent_sources
 from flowplane_engine.languages.feel.functions import FUNCTIONS
 from flowplane_engine.languages.feel.functions.ranges import RELATION_NAMES
-from flowplane_engine.languages.feel.names import has_dependent_sources
 from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST
 from flowplane_engine.languages.feel.unary_tests import parse_tests
 

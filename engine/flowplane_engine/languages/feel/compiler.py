@@ -11,9 +11,9 @@ from flowplane_engine.languages.feel import arithmetic, camunda7, syntax
 from flowplane_engine.languages.feel.chance import CHANCE
 from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope, scope_of_item
 from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
+from flowplane_engine.languages.feel.free_names import has_dependent_sources
 from flowplane_engine.languages.feel.functions import FUNCTIONS, compile_call
 from flowplane_engine.languages.feel.loops import Loop, compile_for, compile_quantifier
-from flowplane_engine.languages.feel.names import has_dependent_sources
 from flowplane_engine.languages.feel.opaque import OPAQUE, guard_opaque, refuse_opaque
 from flowplane_engine.languages.feel.operators import (
     compile_membership,
