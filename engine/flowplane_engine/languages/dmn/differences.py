@@ -47,7 +47,7 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     columns = list(_list_columns(decision))
     for column in columns:
         yield from _describe_conversion(column)
-    texts = [document.text(it) for it in decision.iter("{*}text")]
+    texts = [document.text(it) for it in decision.iter("{*}text") if not it.getparent().tag.endswith("annotationEntry")]
     yield from list_feel_differences(texts)
     if pattern := next(filter(None, map(_JAVA_CLASS.search, texts)), None):
         yield Expressions.JAVA_PATTERN.describe(pattern=repr(pattern[0]))

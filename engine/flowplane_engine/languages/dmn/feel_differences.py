@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions
@@ -38,19 +39,17 @@ def list_feel_differences(texts: list[str]) -> list[Finding]:
     """Check the cells and expressions of a decision. Each row of the table names only the first part that it fits."""
     first_parts: dict[Decisions, str] = {}
     for text in dict.fromkeys(texts):
-        for row, part in _check_text(text.strip()):
-            first_parts.setdefault(row, part)
+        # Such a text is in another language, or the deployment refuses it.
+        with suppress(FeelSyntaxError, RecursionError):
+            for row, part in _check_text(text.strip()):
+                first_parts.setdefault(row, part)
     return [row.describe(part=shorten(part)) for row, part in first_parts.items()]
 
 
 def _check_text(text: str) -> Iterator[_Found]:
-    """What is no FEEL has no findings."""
     if PLAIN_TEST.fullmatch(text):
         return
-    try:
-        tests = parse_tests(text)
-    except FeelSyntaxError, RecursionError:
-        return
+    tests = parse_tests(text)
     yield from _check_words(text)
     if INPUT in text:
         for test in tests:

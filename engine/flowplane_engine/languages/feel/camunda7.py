@@ -197,7 +197,7 @@ def compile_filter(subject: Evaluate, condition: Evaluate, steps: int, location:
         if type(first) in NUMBER_TYPES:
             position = math.floor(first)
             if not position or abs(position) > len(items):
-                raise OperationError(f"there is no item {position}{location}")
+                raise OperationError(f"a list of {len(items)} has no item at that position{location}")
             return items[position - 1 if position > 0 else position]
         frame.context.spend(steps * len(items))
         kept = items[:1] if first is True else []

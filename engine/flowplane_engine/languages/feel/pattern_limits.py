@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 import time
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.feel.errors import EvaluationError
@@ -47,6 +48,16 @@ def check_pattern_size(pattern: str) -> None:
             raise ValueError(f"the regular expression requires too many repetitions: over {_MAX_SIZE:,} characters")
 
 
+@contextmanager
+def timing_patterns(context: Context, free_seconds: float = 0) -> Iterator[None]:
+    """Take the time of a block, beyond `free_seconds`, from what the context has left for patterns."""
+    began = time.process_time()
+    try:
+        yield
+    finally:
+        context.pattern_seconds -= max(time.process_time() - began - free_seconds, 0)
+
+
 def find_in_time(
     context: Context, compiled: regex.Pattern[str], text: str, pattern: str, start: int = 0
 ) -> Iterator[regex.Match[str]]:
@@ -57,13 +68,11 @@ def find_in_time(
     """
     matches = compiled.finditer(text, start, timeout=max(context.pattern_seconds, 1e-6))
     while True:
-        began = time.process_time()
         try:
-            match = next(matches, None)
+            with timing_patterns(context):
+                match = next(matches, None)
         except TimeoutError:
             raise EvaluationError(f"the regular expression {pattern!r} takes too long") from None
-        finally:
-            context.pattern_seconds -= time.process_time() - began
         if match is None:
             return
         context.spend(1)

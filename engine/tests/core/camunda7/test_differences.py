@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.languages.bpmn.camunda7.difference_table import Difference, Events, Unwarned, Warned
 from tests.core.camunda7.build import (
     Camunda7,
@@ -73,6 +74,9 @@ ALIKE = {
     "ranges as tests and arguments": decisions(
         table("it", "a", {"b": "integer"}, [["not([a..3], < b)", "1"], ["during(?, [1..3]) and count(?) > 1", "2"]])
     ),
+    "an annotation": decisions(table("it", "a", {"b": "integer"}, [["1", "1"]])).replace(
+        b"</rule>", b"<annotationEntry><text>Large orders</text></annotationEntry></rule>"
+    ),
     "a function that sorts": decisions(literal("it", "all", "sort(`gross income`, function(a, b) a < b)")),
     "a pattern with escapes": decisions(literal("it", "found", r'matches(name, "\\b\\w+\.\n")')),
     "an output of another type": decisions(table("it", "a", {"b": "integer"}, [["", "1"]])),
@@ -114,6 +118,13 @@ def test_a_chosen_zone_ends_each_warning_about_it(file):
 )
 def test_what_is_the_same_in_each_zone_gets_no_warning_about_it(file):
     assert [it for it in Camunda7(file).deployed[0].warnings if it.code == "NO_TIME_ZONE"] == []
+
+
+def test_a_loop_that_is_too_deep_to_check_is_refused():
+    file = decisions(literal("it", "all", f"for a in all, b in {'+'.join('x' * 1500)} return 1"))
+
+    with pytest.raises(CommandRejected, match="too many nested parts"):
+        Camunda7(file)
 
 
 def test_other_warnings_do_not_crowd_out_a_difference():

@@ -20,12 +20,13 @@ DURATION_PARTS = [
 ]
 NUMBERS = ["1", " 1", "+1", "-1", "1.", ".5", "1e3", "1e", "1,5", "1.000,5", "1,000.5", "1 000", "0x10", "NaN", "", "٣"]
 SEPARATORS = ['","', '"."', '" "', '"x"', "null"]
-SUBJECTS = ["", "ab", "aAb-1 b", "Éé٣ ß_", "a\nb\n", "a\r\nb", "a.{2}]$", "\u2003b\u00a0", " \ta "]
+SUBJECTS = ["", "ab", "aAb-1 b", "Éé٣ ß_ſ", "a\nb\n", "a\r\nb", "a.{2}]$", "\u2003b\u00a0", " \ta "]
 _PARTS = r"""
     a a a b b A é 1 - . ^ $ | * + ? ] } # & {2} {1,} {0,2} {,2} {2,1} { *? ++ ( )
-    (?i) (?-i) (?iu) (?U) (?m) (?s) (?x) (?d) (?#c) (?<=a) (?<!b+) (?<=(ab)+)
+    (?i) (?-i) (?iu) (?U) (?m) (?s) (?x) (?d) (?#c) (?<=a) (?<!b+) (?<=(a)+) (?<=\G..) \G (.)\1 \R{2} s
     \d \D \w \W \s \S \h \v \R \b \B \A \z \Z \1 \k<n> \. \- \y \e \n \x61 \0141 \Q.{\E \cJ
     \p{L} \pL \p{Lu} \P{Ll} \p{Alpha} \p{Lower} \p{Punct} \P{Digit} \p{IsLatin} \p{Latin} \p{InArabic}
+    \p{IsDigit} \p{IsLetter} \p{IsPunctuation} \p{IsLu} \p{IsLowercase} \p{IsAlphabetic} \p{LD} \p{L1} \p{alpha}
     [ab] [^a] [a-z] [z-a] [é] []a] [^]a] [a-] [a-z-[b]] [a-z&&[^b]] [[:alpha:]] [\d-a] [a-\d] [^\w\s] [\p{L}é] [
 """
 PATTERN_PARTS = [*_PARTS.split(), " ", "[a ]"]

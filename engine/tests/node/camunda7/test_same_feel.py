@@ -1,6 +1,7 @@
 """FEEL in a decision has the results of Camunda 7.24.0, which must pass these tests too in the suite `servers`."""
 
 import random
+import re
 from itertools import batched, islice
 from xml.sax.saxutils import escape
 
@@ -45,6 +46,9 @@ RESULTS = {
     r'matches("é", "\\w")': False,
     r'matches("b\n", "b$")': True,
     'extract("ab", "|a")': ["", "", ""],
+    r'split("aabbcc", "(?<=\\G..)")': ["aa", "bb", "cc", ""],
+    r'matches("ä Ä", "(?i)(ä).*\\1")': False,
+    r'matches("é1", "^\\p{IsLetter}\\p{IsDigit}$")': True,
     'string length("😀")': 2,
     'trim("\u00a0a ")': "\u00a0a",
     'number("1.5", null, ",")': 1.5,
@@ -118,8 +122,12 @@ def test_an_expression_has_the_same_result(api, name):
         ('number("1e7000")', "has no result"),
         (r'matches("a", "\\p{javaLowerCase}")', "is not supported"),
         (r'matches("a", "(\\2|(a))+")', "cannot refer to its group 2"),
+        ('for i in 1..999 return matches("a", "${5000}" + string(i))', "takes too long"),
+        ('matches("a", "${99990}")', "too many repetitions"),
+        (f'matches("a", "{"$" * 2000}")', "too many anchors"),
         ('matches("a", "(?x)(a{999}) # and again\\n {999}")', "too many repetitions"),
     ],
+    ids=lambda it: it[:30],
 )
 def test_what_only_camunda_7_can_calculate_fails_and_is_not_null(ours, name, formula, reason):
     ours.deploy(decisions(literal(name, "result", formula)), "rules.dmn")
@@ -215,6 +223,10 @@ def evaluate_each(api, formulas):
     return evaluate_each(api, formulas[:half]) | evaluate_each(api, formulas[half:]) if half else {}
 
 
+# A year before 1 gives an incident. So do a reference to a group that has not begun, and a mistake with the flag x.
+MAY_FAIL = re.compile(r'date\(|\\1|\(\?x\)|"x"\)$')
+
+
 def is_compared(formula):
     """Leave out what a deployment refuses or warns of. Camunda 7 also finds no context that the formula has written."""
     is_search_for_context = "{" in formula and any(it in formula for it in ("list contains", "index of", " in "))
@@ -251,8 +263,7 @@ def test_generated_formulas_have_the_same_results_and_the_same_nulls(ours, api, 
     for batch in batched(formulas, 100, strict=False):
         expected = evaluate_each(api, batch)
         found = evaluate_each(ours, list(expected))
-        # A year before 1 gives an incident, and so does a reference to a group that has not begun.
-        assert all("date(" in it or r"\\1" in it for it in expected.keys() - found.keys())
+        assert all(MAY_FAIL.search(it) for it in expected.keys() - found.keys())
         assert found == {formula: expected[formula] for formula in found}
         compared += len(found)
     assert compared > len(formulas) / 2

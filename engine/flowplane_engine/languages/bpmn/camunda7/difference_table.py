@@ -383,7 +383,8 @@ class Expressions(Difference):
     )
     JAVA_PATTERN = Warned(
         "Regular expressions lack Java's own classes,",
-        r"such as `\p{javaLowerCase}`. These fail, and so do `\N{…}` and a reference to a group that has not ended.",
+        r"such as `\p{javaLowerCase}`. These fail, and so do `\N{…}`, `\b{g}`, a reference to a group that has not "
+        "ended, and a group that repeats without a limit in a lookbehind.",
         place="an element whose pattern has such a class",
         warning="has one of Java's own classes in the pattern {pattern}, which fails here: use a Unicode class",
     )

@@ -1,7 +1,7 @@
 """Translates a regular expression of Java to the syntax of the package `regex`.
 
-The two share most of their syntax, but not its meaning. So nothing is passed through: each part is written out, and the
-result needs none of the package's flags.
+The two share most of their syntax, but not its meaning. So nothing is passed through: each part is written out as Java
+understands it.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ _DASH_OF_RANGE: Final = re.compile(r"-(?![\[\]])")
 _REFERENCE: Final = re.compile(r"\\(?:(?P<number>[1-9])|k<(?P<name>[a-zA-Z][a-zA-Z0-9]*)>)")
 _ANCHOR: Final = re.compile(r"[$^]|\\[AbBGzZ]")
 _SEQUENCE: Final = re.compile(r"\\[RX]")
+_CASED: Final = re.compile(r"(?:Is|gc=)?L[ult]|Is(?:Lower|Upper|Title)(?:case)?")
 _NAMED_CLASS: Final = re.compile(r"\\(?:(?P<letter>[dDhHsSvVwW])|(?P<kind>[pP])(?:\{(?P<name>[^}]+)\}|(?P<one>\w)))")
-_UNICODE_NAME: Final = re.compile(r"[CLMNPSZ][a-zCD1]?|(?:I[ns]|java|all|\w+=)[\w -]*", re.ASCII)
+_UNICODE_NAME: Final = re.compile(r"[CLMNPSZ][a-zC]?|(?:I[ns]|java|\w+=)[\w -]*", re.ASCII)
 _CHARACTER: Final = re.compile(
     r"\\u(?P<high>[dD][89abAB][0-9a-fA-F]{2})\\u(?P<low>[dD][c-fC-F][0-9a-fA-F]{2})"
     r"|\\(?:x(?P<two>[0-9a-fA-F]{2})|x\{(?P<many>[0-9a-fA-F]+)\}|u(?P<four>[0-9a-fA-F]{4}))"
@@ -31,6 +32,10 @@ _CHARACTER: Final = re.compile(
     r"|\\(?P<escaped>[^a-zA-Z0-9])|(?P<plain>[^\\])",
     re.DOTALL,
 )
+# Compiling takes about 5 microseconds for each character.
+_MAX_LENGTH: Final = 50_000
+# So many characters of a translation take about the memory of one letter.
+_CHARACTERS_PER_SIZE: Final = 4
 _CONTROLS: Final = {"a": "\a", "e": "\x1b", "f": "\f", "n": "\n", "r": "\r", "t": "\t"}
 _LINE_ENDS: Final = r"\n\r\x85\u2028\u2029"
 _NOT_INSIDE_LINE_END: Final = r"(?<!\r(?=\n))"
@@ -42,6 +47,9 @@ _CLASSES: Final = {
     "h": (r" \t\xa0\u1680\u180e\u2000-\u200a\u202f\u205f\u3000",) * 2,
     "v": (r"\n-\r\x85\u2028\u2029",) * 2,
     "ASCII": (r"\x00-\x7f",) * 2,
+    "L1": (r"\x00-\xff",) * 2,
+    "LD": (r"\p{L}\p{Nd}",) * 2,
+    "all": (r"\x00-\U0010ffff",) * 2,
     **{
         name: (rf"[\p{{{name}}}&&\p{{ASCII}}]", rf"\p{{{name}}}")
         for name in ("Alnum", "Alpha", "Blank", "Cntrl", "Digit", "Graph", "Lower", "Print", "Space", "Upper", "XDigit")
@@ -55,14 +63,14 @@ class _OpenGroup(NamedTuple):
     is_lookbehind: bool
 
 
-def translate(pattern: str, flags: str) -> str:
-    """Return the pattern for version 1 of the package's syntax.
+def translate(pattern: str, flags: str, *, is_whole: bool) -> str:
+    """Return the pattern for version 1 of the package's syntax. With `is_whole`, it matches only a whole text.
 
     Raises:
         ValueError: Java refuses it too.
         EvaluationError: Java may accept it.
     """
-    return _Translation(_QUOTED.sub(_escape_quoted, pattern), flags).run()
+    return _Translation(_QUOTED.sub(_escape_quoted, pattern), flags).run(is_whole=is_whole)
 
 
 def _escape_quoted(found: re.Match[str]) -> str:
@@ -72,7 +80,9 @@ def _escape_quoted(found: re.Match[str]) -> str:
 
 
 def _write_character(character: str) -> str:
-    return character if character.isalnum() else f"\\U{ord(character):08x}"
+    if character.isalnum():
+        return character
+    return f"\\x{ord(character):02x}" if character.isascii() else f"\\U{ord(character):08x}"
 
 
 class _Translation:
@@ -86,20 +96,33 @@ class _Translation:
         self._group_count = 0
         self._group_names: set[str] = set()
         self._parts: list[str] = []
-        # The groups and quantifiers, with a letter for each character of the other parts.
+        # The groups and quantifiers, with letters for the size of the other parts.
         self._outline: list[str] = []
         self._can_repeat = False
+        self._needs_unicode = False
 
-    def run(self) -> str:
-        while self._peek():
-            self._read_part()
+    def run(self, *, is_whole: bool) -> str:
+        try:
+            while self._peek():
+                self._read_part()
+        except ValueError as error:
+            if "x" in self._flags:
+                # Java then ignores white space in more places, such as inside a quantifier.
+                raise EvaluationError(f"a regular expression with the flag x cannot be read: {error}") from None
+            raise
         if self._open:
             raise ValueError("a group is not closed")
         try:
             check_pattern_size("".join(self._outline))
         except ValueError as error:
             raise EvaluationError(str(error)) from None
-        return "".join(self._parts)
+        translated = "".join(self._parts)
+        if len(translated) > _MAX_LENGTH:
+            raise EvaluationError("the regular expression has too many anchors and classes")
+        if is_whole:
+            translated = rf"\A(?:{translated})\Z"
+        # Only this flag of the whole pattern lets a reference to a group ignore the case of ASCII alone.
+        return translated if self._needs_unicode else f"(?a){translated}"
 
     def _peek(self, length: int = 1) -> str:
         """Return the next characters, after what the flag x ignores."""
@@ -128,7 +151,6 @@ class _Translation:
     # Groups and quantifiers
 
     def _read_part(self) -> None:
-        start = self._position
         if found := self._take(_FLAGS):
             self._change_flags(found)
         elif found := self._take(_GROUP):
@@ -144,7 +166,8 @@ class _Translation:
             self._add(")", ")", can_repeat=True)
         else:
             atom = self._read_atom()
-            self._add(atom, "a" * (self._position - start), can_repeat=True)
+            self._needs_unicode |= r"\p" in atom or atom == r"\X" or not self._flags.isdisjoint("uU")
+            self._add(atom, "a" * (1 + len(atom) // _CHARACTERS_PER_SIZE), can_repeat=True)
 
     def _change_flags(self, found: re.Match[str]) -> None:
         if found["end"] == ":":
@@ -175,8 +198,10 @@ class _Translation:
             # Java repeats an empty text there.
             return
         is_endless = found[0] in "*+" or found["most"] == ""
-        if is_endless and self._outline[-1] == ")" and any(group.is_lookbehind for group in self._open):
-            raise ValueError("a lookbehind has no maximum length")
+        has_many_parts = self._outline[-1] == ")" and self._outline[-3:-2] != ["("]
+        if is_endless and has_many_parts and any(group.is_lookbehind for group in self._open):
+            # Java refuses most of these, but not all.
+            raise EvaluationError("a lookbehind of a regular expression cannot repeat a group without a limit")
         self._add(found[0] + (greed[0] if greed else ""), found[0], can_repeat=False)
 
     # Single parts
@@ -184,10 +209,14 @@ class _Translation:
     def _read_atom(self) -> str:
         if self._skip("."):
             return "(?s:.)" if "s" in self._flags else f"[^{self._line_ends}]"
+        if self._peek(5) == r"\b{g}":
+            raise EvaluationError(r"a regular expression cannot have \b{g}")
         if found := self._take(_ANCHOR):
             return f"(?:{self._write_anchor(found[0])})"
         if found := self._take(_SEQUENCE):
-            return r"\X" if found[0] == r"\X" else rf"(?:\r\n|[{_CLASSES['v'][0]}])"
+            # A repeated line break is never taken apart.
+            group = "(?>" if self._peek() in ("{", "*", "+", "?") else "(?:"
+            return r"\X" if found[0] == r"\X" else rf"{group}\r\n|[{_CLASSES['v'][0]}])"
         if found := self._take(_REFERENCE):
             return self._read_reference(found)
         if self._peek() in "({":
@@ -197,9 +226,10 @@ class _Translation:
         if named := self._read_named_class():
             return self._ignore_case(named)
         character = self._read_character()
-        if character.isascii() or "u" in self._flags:
-            written = _write_character(character)
-            return f"(?i-f:{written})" if "i" in self._flags else written
+        if "i" in self._flags and "u" in self._flags:
+            return f"(?i-f:{_write_character(character)})"
+        if "i" in self._flags and character.isascii() and character.isalpha():
+            return f"[{character}{character.swapcase()}]"
         return _write_character(character)
 
     @property
@@ -236,7 +266,7 @@ class _Translation:
     def _ignore_case(self, members: str) -> str:
         if "i" not in self._flags:
             return members
-        if "u" in self._flags or r"\p{L" in members or r"\P{L" in members:
+        if "u" in self._flags:
             return f"(?i-f:{members})"
         return rf"(?:(?=[\x00-\x7f])(?i-f:{members})|(?![\x00-\x7f]){members})"
 
@@ -270,9 +300,12 @@ class _Translation:
             return f"[{negation}{_CLASSES[found['letter'].lower()]['U' in self._flags]}]"
         if len(name) > 1 and name in _CLASSES:
             return f"[{negation}{_CLASSES[name]['U' in self._flags]}]"
-        if not _UNICODE_NAME.fullmatch(name):
+        if "i" in self._flags and _CASED.fullmatch(name):
+            return rf"[{negation}\p{{LC}}]"
+        is_other_spelling = "U" in self._flags and name.lower() in map(str.lower, _CLASSES)
+        if not (is_other_spelling or _UNICODE_NAME.fullmatch(name)):
             raise ValueError(f"there is no class {found[0]}")
-        return rf"[{negation}\p{{{name}}}]"
+        return rf"[{negation}\p{{{name.removeprefix('Is')}}}]"
 
     def _read_range(self) -> str:
         low = self._read_character()

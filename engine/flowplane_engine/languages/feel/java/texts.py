@@ -10,7 +10,7 @@ import regex  # type: ignore[import-untyped]
 
 from flowplane_engine.languages.feel.errors import EvaluationError
 from flowplane_engine.languages.feel.java.pattern_syntax import translate
-from flowplane_engine.languages.feel.pattern_limits import MAX_PATTERN_LENGTH, find_in_time
+from flowplane_engine.languages.feel.pattern_limits import MAX_PATTERN_LENGTH, find_in_time, timing_patterns
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +22,8 @@ BLANKS: Final = "".join(map(chr, range(33)))
 # Python also counts these as white space.
 _NOT_BLANK: Final = re.compile("[\\S\x85\xa0\u2007\u202f]")
 _BEYOND_16_BITS: Final = re.compile("[\U00010000-\U0010ffff]")
+# Compiling an ordinary pattern takes less, and a table may have thousands of them.
+_ORDINARY_SECONDS: Final = 0.02
 _REFERENCE: Final = re.compile(
     r"\\(?P<escaped>.)|\$(?P<number>[0-9]+)|\$\{(?P<name>[a-zA-Z][a-zA-Z0-9]*)\}|[$\\]", re.DOTALL
 )
@@ -53,33 +55,42 @@ def _compile(pattern: str, flags: str, *, is_whole: bool) -> regex.Pattern[str]:
     if len(pattern) > MAX_PATTERN_LENGTH:
         raise EvaluationError(f"a regular expression can have at most {MAX_PATTERN_LENGTH:,} characters")
     try:
-        translated = translate(pattern, flags)
+        translated = translate(pattern, flags, is_whole=is_whole)
+    except RecursionError:
+        raise EvaluationError("a regular expression has too many classes inside each other") from None
     except (ValueError, OverflowError) as error:
         raise ValueError(f"{pattern!r} is not a regular expression: {error}") from None
     try:
-        return regex.compile(rf"\A(?:{translated})\Z" if is_whole else translated, regex.V1)
+        return regex.compile(translated, regex.V1)
     except (regex.error, OverflowError) as error:
         raise EvaluationError(f"the regular expression {pattern!r} is not supported: {error.args[0]}") from None
 
 
+def _compile_in_time(context: Context, pattern: str, flags: str, *, is_whole: bool) -> regex.Pattern[str]:
+    if context.pattern_seconds <= 0:
+        raise EvaluationError(f"the regular expression {pattern!r} takes too long")
+    with timing_patterns(context, _ORDINARY_SECONDS):
+        return _compile(pattern, flags, is_whole=is_whole)
+
+
 def search(context: Context, text: str, pattern: str, flags: str = "") -> Iterator[regex.Match[str]]:
     """Iterate over the matches of a pattern."""
-    compiled = _compile(pattern, flags, is_whole=False)
-    start = 0
-    while start <= len(text):
-        for match in find_in_time(context, compiled, text, pattern, start):
-            yield match
-            if not match[0]:
-                # After an empty match, Java moves on, while Python tries the same position again.
-                start = match.end() + 1
-                break
+    compiled = _compile_in_time(context, pattern, flags, is_whole=False)
+    matches = find_in_time(context, compiled, text, pattern)
+    last_start = -1
+    while match := next(matches, None):
+        if match.start() == last_start:
+            # After an empty match, Java moves on, while Python has tried the same position again.
+            matches = find_in_time(context, compiled, text, pattern, last_start + 1)
         else:
-            return
+            last_start = match.start()
+            yield match
 
 
 def matches_whole(context: Context, text: str, pattern: str) -> bool:
     """Return whether a pattern matches a text from its start to its end."""
-    return next(find_in_time(context, _compile(pattern, "", is_whole=True), text, pattern), None) is not None
+    compiled = _compile_in_time(context, pattern, "", is_whole=True)
+    return next(find_in_time(context, compiled, text, pattern), None) is not None
 
 
 def replace(context: Context, text: str, matches: Iterator[regex.Match[str]], replacement: str) -> str:
