@@ -100,3 +100,14 @@ def test_the_curl_sample_needs_a_rest_endpoint(browser, alice, ready) -> None:
     assert "greet.sh" not in text_of(session, url)
     Cluster.objects.update(endpoint_rest="https://orders.nowhere.example:26500")
     assert "greet.sh" in text_of(session, url)
+
+
+def test_a_camunda_7_client_without_a_login_learns_how_to_connect(browser, alice, ready) -> None:
+    Cluster.objects.update(endpoint_rest="https://orders.nowhere.example")
+    session = browser(alice)
+
+    text = text_of(session, page("cluster_connect", ready))
+
+    assert "https://CLIENT_ID:CLIENT_SECRET@CLUSTER/engine-rest" in text
+    address, anchor = re.search(r'href="([^"#]*camunda7-rest[^"#]*)#([^"]*)"', text).groups()
+    assert f'id="{anchor}"' in text_of(session, address)
