@@ -219,10 +219,10 @@ export class JavaArray extends Sequence {
 }
 
 export class JavaList extends Sequence {
-  static methods = [...super.methods, ...listNames("get set indexOf lastIndexOf sort subList")];
+  static methods = [...super.methods, ...listNames("get getFirst getLast set indexOf lastIndexOf sort subList")];
   static overloaded = ["add", "addAll"];
   static lacking = listNames(`
-    addFirst addLast ensureCapacity getFirst getLast listIterator parallelStream removeFirst removeLast replaceAll reversed
+    addFirst addLast ensureCapacity listIterator parallelStream removeFirst removeLast replaceAll reversed
     spliterator stream trimToSize
   `);
 
@@ -236,12 +236,19 @@ export class JavaList extends Sequence {
     throw new JavaException("java.lang.IndexOutOfBoundsException", message);
   }
 
+  #getEnd(position) {
+    if (this.isEmpty()) throw new JavaException("java.util.NoSuchElementException");
+    return this.items.at(position);
+  }
+
   #replaceItems(items) {
     this.change(0, this.size());
     for (const item of items) this.add(item);
   }
 
   get(index) { return this.items[this.#checkIndex(index)]; }
+  getFirst() { return this.#getEnd(0); }
+  getLast() { return this.#getEnd(-1); }
   set(index, item) { return this.change(this.#checkIndex(index), 1, item)[0]; }
   indexOf(item) { return findItem(this.items, item); }
   lastIndexOf(item) { return this.items.findLastIndex((each) => areEqual(item, each)); }

@@ -201,6 +201,7 @@ SAME_SCRIPTS = [
     'return [S("{}").prop("a", day.getTime()).prop("b", 0.1 + 0.2).prop("c", real).prop("d", 1e-7)]',
     'var inner = S("{}"), outer = S("{}").prop("inner", inner); inner.prop("a", 12345678.5); return [outer]',
     'names.add(real); names.add(real * 1e7); order.put("share", real); return [names.toString(), order.toString()]',
+    "try { names.clear(); names.getLast() } catch (error) { names.add(1); names.add(2) } return [names.getFirst()]",
     'return [order["role"], order.role, names[1], names.length]',
     'return [order.size(), order.isEmpty(), order.containsKey("no"), order.containsValue("clerk"), order]',
     'return [order.getOrDefault("no", 1), order.getOrDefault("other", 1), order.keySet(), order.values().size()]',

@@ -28,7 +28,7 @@ CLASSES: Final = _split("""
 # Those of Java's collections, strings, dates and exceptions, and of Spin.
 METHODS: Final = _split("""
     add addAll clear contains containsAll equals get indexOf isEmpty iterator lastIndexOf remove removeAll removeIf
-    retainAll set size sort subList toArray toString hasNext next push pop
+    retainAll getFirst getLast set size sort subList toArray toString hasNext next push pop
     containsKey containsValue entrySet forEach getOrDefault keySet put putAll putIfAbsent values
     getKey getValue setValue equalsIgnoreCase
     prop hasProp elements isArray isNull value stringValue numberValue boolValue
