@@ -47,7 +47,7 @@ def list_cells(found: EvaluatedDecision) -> list[dict[str, Cell]]:
         # Without a match, these are the default outputs of a Camunda 8 table.
         values = found.result if len(table.outputs) > 1 else {first.name: found.result}
         is_double = bool(found.matches) and found.decision.file.is_camunda7 and type(found.result) is Decimal
-        type_ref = first.type_ref or ("double" if is_double else "")
+        type_ref = "double" if is_double else first.type_ref
         return [{name: Cell(value, type_ref) for name, value in values.items()}]
     rows = []
     for rule, results in found.matches:

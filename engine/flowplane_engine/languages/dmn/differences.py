@@ -24,7 +24,9 @@ _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*
 _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
 # A property, or a filter that may name one.
 _READS_PART: Final = re.compile(r"[\w\])](?:\.[^\W\d]|\[(?!-?\d++\]))|\bget value\b")
-_WRITES_VALUE: Final = re.compile(r'\bstring\s*+\(\s*+(?![\d"@]|(?:decimal|date|time|duration)\b)')
+_WRITES_VALUE: Final = re.compile(
+    r'\bstring\s*+\(\s*+(?![\d"@]|(?:decimal|date|time|duration|count|floor|round|today|now)\b)'
+)
 _CONTEXT: Final = re.compile(r"(?<![$#])\{")
 # The `in` of a loop follows `for`, `some` or `every`.
 _LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")

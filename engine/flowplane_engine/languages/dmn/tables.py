@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
 from flowplane_engine.languages.dmn.camunda7_cells import JuelCondition
-from flowplane_engine.languages.dmn.camunda7_columns import add_doubles, convert, read_aggregated
+from flowplane_engine.languages.dmn.camunda7_columns import COLUMN_TYPES, add_doubles, convert, read_aggregated
 from flowplane_engine.languages.dmn.camunda7_host import DecisionHost, supply
 from flowplane_engine.languages.dmn.camunda7_reentry import reenter
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Input, Rule, Table
 from flowplane_engine.languages.dmn.results import TableTrace as TableTrace
-from flowplane_engine.languages.feel import Context, EvaluationError, Expression, UnaryTests
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, UnaryTests, type_name
 from flowplane_engine.languages.feel.values import is_in
 from flowplane_engine.languages.juel import JuelExpression
 
@@ -91,7 +91,7 @@ def _combine(table: Table, found: TableTrace, context: Context) -> Any:
         # An empty cell adds nothing, and must not make the sum null.
         values = [it for it in results if it is not None]
         if values and found.matches[0][0].is_camunda7:
-            values = read_aggregated(values)
+            values = read_aggregated(_list_as_java(table, found, context))
             if table.aggregation is Aggregation.SUM and all(type(it) is Decimal for it in values):
                 return add_doubles(values)
         return _calculate(_AGGREGATES[table.aggregation], values, context) if values else None
@@ -105,6 +105,20 @@ def _combine(table: Table, found: TableTrace, context: Context) -> Any:
             f"the rules {numbers} match, but with the hit policy {table.hit_policy} {allowed}. {rules}"
         )
     return results[0]
+
+
+def _list_as_java(table: Table, found: TableTrace, context: Context) -> list[Any]:
+    """Return the results that are not null. Only a Double is a `Decimal`."""
+    values = []
+    for rule, (value,) in found.matches:
+        formula = rule.results[0]
+        if table.outputs[0].type_ref in COLUMN_TYPES or type_name(value) != "number":
+            values.append(value)
+        elif isinstance(formula, JuelExpression):
+            values.append(Decimal(value) if formula.evaluate_stored(context).type == "Double" else value)
+        else:
+            values.append(reenter(value, context))
+    return [it for it in values if it is not None]
 
 
 def _rank(value: Any, order: list[Any], context: Context) -> int:

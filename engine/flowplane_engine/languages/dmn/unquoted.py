@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 _WORD: Final = re.compile(r"[^\W\d]\w*")
 _WORDS: Final = re.compile(r"[^\W\d][\w -]*")
+_WITHOUT_TEXTS: Final = ("integer", "long", "double", "number", "boolean", "date")
 _KEYWORDS: Final = ("true", "false", "null", "if", "for", "some", "every", "and", "or", "in", "instance")
 
 
@@ -32,7 +33,9 @@ def list_unquoted(table: XmlElement, known_words: set[str]) -> Iterator[str]:
     """Describe each such result once. Each text follows the decision's name."""
     seen = set()
     for number, rule in enumerate(children_of(table, "rule"), 1):
-        for cell in children_of(rule, "outputEntry"):
+        for cell, column in zip(children_of(rule, "outputEntry"), children_of(table, "output"), strict=False):
+            if document.attribute(column, "typeRef").lower() in _WITHOUT_TEXTS:
+                continue
             # A description may come before the cell's text.
             text = document.text(cell[-1]) if len(cell) else ""
             if text not in seen and _WORDS.fullmatch(text) and known_words.isdisjoint(_WORD.findall(text)):

@@ -6,12 +6,12 @@ import math
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.feel import arithmetic, temporal_arithmetic
+from flowplane_engine.languages.feel import arithmetic, syntax, temporal_arithmetic
 from flowplane_engine.languages.feel.arithmetic import NUMBER_TYPES, Number
 from flowplane_engine.languages.feel.context import Context, Evaluate, Frame, Scope, scope_of_item
 from flowplane_engine.languages.feel.days import MILLISECOND
 from flowplane_engine.languages.feel.errors import EvaluationError, NumberTooLarge, OperationError
-from flowplane_engine.languages.feel.java.times import read_temporal
+from flowplane_engine.languages.feel.java.times import normalize_literal, read_temporal
 from flowplane_engine.languages.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration
 from flowplane_engine.languages.feel.tokens import read_tokens, unquote
 from flowplane_engine.languages.feel.values import ORDERED_TYPES, Range, UnaryTest, describe_type, equals, type_name
@@ -22,10 +22,13 @@ if TYPE_CHECKING:
 INPUT: Final = "?"
 
 
-def mark_time[Value](value: Value) -> Value:
-    """Let a time that has just been made behave as Java's does."""
-    if isinstance(value, Temporal):
-        value.is_java = True
+def mark_time(value: Any) -> Any:
+    """Let a time that has just been made behave as Java's does. One that summer time skips moves forward."""
+    if not isinstance(value, Temporal) or value.is_java:
+        return value
+    if type(value) is DateTime and type(value.zone) is str:
+        value = DateTime.from_utc(value.exact_position, value.zone)
+    value.is_java = True
     return value
 
 
@@ -204,6 +207,15 @@ def compile_filter(subject: Evaluate, condition: Evaluate, steps: int, location:
         return kept + [item for item in items[1:] if condition(scope_of_item(item, frame)) is True]
 
     return evaluate
+
+
+def list_arguments(call: syntax.Call) -> list[syntax.Node]:
+    """Return the arguments of a call, after what Camunda 7 does when it reads the expression."""
+    match call.function, call.arguments:
+        case syntax.Name(name="duration" | "date and time"), [syntax.Literal(value=str()) as text]:
+            if not call.names:
+                return [syntax.Literal(text.source, normalize_literal(text.value))]
+    return call.arguments
 
 
 def compile_time(source: str) -> Evaluate:

@@ -307,7 +307,8 @@ class Compiler:
     # Functions
 
     def call(self, node: syntax.Call) -> Evaluate:
-        arguments = [self.compile(argument) for argument in node.arguments]
+        given = camunda7.list_arguments(node) if self._is_camunda7 else node.arguments
+        arguments = [self.compile(argument) for argument in given]
         name = node.function.name if type(node.function) is syntax.Name else ""
         is_own = not name or any(name in names for names in self._defined)
         if not is_own and name not in FUNCTIONS:

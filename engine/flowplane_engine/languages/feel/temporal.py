@@ -87,7 +87,8 @@ class Date(Temporal):
         self.day = day
 
     def __str__(self) -> str:
-        return _write_date(self.day)
+        text = _write_date(self.day)
+        return f"+{text}" if self.is_java and date_of(self.day)[0] > 9999 else text
 
 
 class Time(Temporal):

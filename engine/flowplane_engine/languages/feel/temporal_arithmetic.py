@@ -82,6 +82,15 @@ def at_ms(ms: int) -> DateTime:
     return DateTime(ms // _DAY_MS, ms % _DAY_MS * MILLISECOND, 0)
 
 
+def _move_to_day(start: DateTime, day: int) -> DateTime:
+    if start.is_java:
+        # Where the end of summer time repeats an hour, Java keeps the offset.
+        moved = DateTime.from_utc(start.exact_position + (day - start.day) * DAY, start.zone)
+        if moved.offset == start.offset:
+            return moved
+    return DateTime(day, start.nanosecond, start.zone)
+
+
 def _shift(start: Any, duration: Any, sign: int) -> Temporal:
     if not isinstance(duration, _DURATIONS):
         raise TypeError("only a duration can be added")
@@ -92,7 +101,7 @@ def _shift(start: Any, duration: Any, sign: int) -> Temporal:
         if isinstance(start, Date):
             return Date(add_months(start.day, distance))
         if isinstance(start, DateTime):
-            return DateTime(add_months(start.day, distance), start.nanosecond, start.zone)
+            return _move_to_day(start, add_months(start.day, distance))
     else:
         if isinstance(start, Date):
             return Date((start.position + distance) // DAY)

@@ -97,6 +97,11 @@ def list_edges():
         pairs = itertools.product(edges, edges + VALUES[kind][:3])
         formulas += [f"({left}) {sign} ({right})" for left, right in pairs for sign in ("-", "+", "=", "<")]
         formulas += [f"string({it})" for it in edges]
+    for moment in ("2030-03-31T02:30:00", "2030-01-31T02:30:00", "2030-10-27T01:30:00", "2030-11-27T02:30:00"):
+        zoned = f'date and time("{moment}@Europe/Berlin")'
+        spans = itertools.permutations(("P0M", "P2M", "-P1M", "PT2H", "P1D"), 2)
+        formulas += [f'string({zoned} + duration("{first}") + duration("{second}"))' for first, second in spans]
+        formulas += [f'({zoned} + duration("PT2H") + duration("{it}")).time offset' for it in ("P0M", "-P1M")]
     return formulas
 
 

@@ -20,7 +20,18 @@ DURATION_PARTS = [
 ]
 NUMBERS = ["1", " 1", "+1", "-1", "1.", ".5", "1e3", "1e", "1,5", "1.000,5", "1,000.5", "1 000", "0x10", "NaN", "", "٣"]
 SEPARATORS = ['","', '"."', '" "', '"x"', "null"]
-SUBJECTS = ["", "ab", "aAb-1 b", "Éé٣ ß_ſ", "a\nb\n", "a\r\nb", "a.{2}]$", "\u2003b\u00a0", " \ta "]
+SUBJECTS = [
+    "",
+    "a\u0301 \u0301b",
+    "ab",
+    "aAb-1 b",
+    "Éé٣ ß_\u017f\u0131",
+    "a\nb\n",
+    "a\r\nb",
+    "a.{2}]$",
+    "\u2003b\u00a0",
+    " \ta ",
+]
 _PARTS = r"""
     a a a b b A é 1 - . ^ $ | * + ? ] } # & {2} {1,} {0,2} {,2} {2,1} { *? ++ ( )
     (?i) (?-i) (?iu) (?U) (?m) (?s) (?x) (?d) (?#c) (?<=a) (?<!b+) (?<=(a)+) (?<=\G..) \G (.)\1 \R{2} s
@@ -40,6 +51,11 @@ def quote(text):
     return f'"{escaped}"'
 
 
+def list_computed(calls):
+    """Camunda 7 reads a text in the call itself with other code than one from a variable."""
+    return [it.replace('("', '("" + "') for it in calls if not it.startswith("@")]
+
+
 def list_times():
     texts = DAYS + [day + time for day in ("", *(f"{it}T" for it in DAYS)) for time in TIMES]
     texts += [day + time + zone for day in ("", "2030-03-31T") for time in (*TIMES, "02:30:00") for zone in ZONES]
@@ -47,13 +63,15 @@ def list_times():
         template % text for template in ('date("%s")', 'time("%s")', 'date and time("%s")', '@"%s"') for text in texts
     ]
     moments = ['date and time("2030-10-27T02:30:00.0001")', 'date and time("2030-01-08T10:00:00.0001Z")']
+    calls += list_computed(calls)
     return calls + [f'date and time({moment}, "{zone}")' for moment in moments for zone in OFFSETS + REGIONS]
 
 
 def list_durations():
     texts = dict.fromkeys(map("".join, itertools.product(*DURATION_PARTS)))
     texts = [it for it in texts if len(it) < 9] + random.Random(1).sample(sorted(texts), 500)
-    return [template % text for template in ('duration("%s")', '@"%s"') for text in texts]
+    calls = [template % text for template in ('duration("%s")', '@"%s"') for text in texts]
+    return calls + list_computed(calls)
 
 
 def list_numbers():

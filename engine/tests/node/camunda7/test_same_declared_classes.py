@@ -249,6 +249,15 @@ def test_a_result_of_feel_has_the_same_classes_inside(api, name, formula, expres
         ("SUM", "double", ["0.1", "0.2"], "0.30000000000000004"),
         ("SUM", "", ["1.5", "2.5"], "4.0"),
         ("SUM", "", ['"1"', '"2"'], "3"),
+        ("SUM", "number", ["1.5", "1.5"], "3.0"),
+        ("SUM", "number", ["1", "2.0"], "3"),
+        ("SUM", "", ["1.5 * 2", "1"], "4"),
+        ("SUM", "", ["${1.5 * 2}", "1"], "4.0"),
+        ("SUM", "", ["${3}", "1"], "4"),
+        ("SUM", "", ["1 / 3", "1"], "1.3333333333333333"),
+        ("SUM", "double", ["1", "2"], "3.0"),
+        ("SUM", "long", ["1.0", "2"], "3"),
+        ("MAX", "number", ["1.5", "2"], "2.0"),
         ("MAX", "", ["19.99", "100"], "100.0"),
         ("MAX", "", ['"9"', '"10"'], "10"),
         ("MIN", "", ["19.99", "10"], "10.0"),
@@ -258,6 +267,7 @@ def test_a_result_of_feel_has_the_same_classes_inside(api, name, formula, expres
 def test_an_aggregation_computes_with_doubles_if_it_has_a_fraction(api, name, aggregation, type_ref, outputs, expected):
     rules = [("-", output) for output in outputs]
     decision = table(name, "1", {"result": type_ref}, rules, hitPolicy="COLLECT", aggregation=aggregation)
+    decision = decision.replace("<outputEntry><text>$", '<outputEntry expressionLanguage="juel"><text>$')
 
     assert decide(api, name, decision) == [f"is {expected}"]
 

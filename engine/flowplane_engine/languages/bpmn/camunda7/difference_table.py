@@ -429,7 +429,7 @@ class Decisions(Difference):
         "In Camunda 7, `?` has no value inside a list, a context, a function or the result of `for`, or as an argument "
         "of a function that takes any number of them, such as `sum` and `max`.",
         place="a decision with `?` at such a place",
-        warning="reads ? in {part}, which works here, but not in Camunda 7: "
+        warning="reads ? in {part}, which works here. In Camunda 7, such a rule can match other inputs: "
         "write the column's expression in place of ?, which is the same in both",
     )
     ORDER_OF_ENTRIES = Warned(
@@ -443,9 +443,9 @@ class Decisions(Difference):
     STRING_OF_DOUBLE = Warned(
         "`string()` writes a Double without needless zeros and without an exponent,",
         "such as `2` and `12000000`. Camunda 7 writes `2.0` and `1.2E+7`.",
-        place="a decision that calls `string()` with anything but a literal",
+        place="a decision that calls `string()` with what may be a Double",
         warning="calls string(), which writes the Double 2.0 as 2, unlike in Camunda 7: "
-        "write string(decimal(amount, 2)) for a Double, which is the same in both",
+        "choose the decimal places, as in string(decimal(x, 2)), which is the same in both",
     )
     FURTHER_FUNCTION = Warned(
         "FEEL has functions that Camunda 7 lacks,",
@@ -461,14 +461,15 @@ class Decisions(Difference):
         "`a + b instance of number` as `(a + b) instance of number`.",
         place="a decision with such an expression",
         warning="has {part}, whose operators Camunda 7 applies in another order: "
-        "add parentheses, which are the same in both",
+        "write parentheses, as in (x in list) and y, which is the same in both",
     )
     DEPENDENT_LOOP = Warned(
         "A list of a loop can read the loop's earlier variables,",
         "as in `for order in orders, line in order.lines`. In Camunda 7, it does not see them.",
         place="a decision with such a loop",
         warning="has the loop {part}, in which a list depends on an earlier variable of the loop, which Camunda 7 does "
-        "not see there: write one loop inside another, which is the same in both",
+        "not see there: nest the loops, as in flatten(for a in x return for b in a return b), "
+        "which is the same in both",
     )
     RANGE_AS_VALUE = Warned(
         "A range can be an item of a list or a context, or an operand.",
@@ -493,7 +494,8 @@ class Decisions(Difference):
         r"`\u00e4` in a text is the letter ä, and `\b` and `\f` stay as they are.",
         r"Camunda 7 keeps the first, and makes control characters of the others. It also keeps an escape after `\\`.",
         place="a decision with such a text",
-        warning="has the text {part}, whose backslash Camunda 7 reads in another way: check the decision's results",
+        warning="has the text {part}, whose backslash Camunda 7 reads in another way: "
+        r"write a letter itself in place of \u, and \\b in a pattern",
     )
     JAVA_OBJECT = Unwarned(
         "FEEL fails when it looks into a Java set, array, UUID or Instant.",

@@ -37,8 +37,13 @@ _MAX_LENGTH: Final = 50_000
 # So many characters of a translation take about the memory of one letter.
 _CHARACTERS_PER_SIZE: Final = 4
 _CONTROLS: Final = {"a": "\a", "e": "\x1b", "f": "\f", "n": "\n", "r": "\r", "t": "\t"}
+# Java takes the Turkish letters for the same one.
+_ALL_I: Final = "iI\u0131\u0130"
 _LINE_ENDS: Final = r"\n\r\x85\u2028\u2029"
 _NOT_INSIDE_LINE_END: Final = r"(?<!\r(?=\n))"
+# An accent that follows a letter of any script belongs to a word.
+_WORD_BEFORE: Final = r"[a-zA-Z0-9_]|[\p{L}\p{Nd}]\p{Mn}+"
+_WORD_AFTER: Final = r"[a-zA-Z0-9_]|\p{Mn}(?<=[\p{L}\p{Nd}]\p{Mn}+)"
 # The members of a class, and its members with the flag U.
 _CLASSES: Final = {
     "d": ("0-9", r"\d"),
@@ -227,7 +232,7 @@ class _Translation:
             return self._ignore_case(named)
         character = self._read_character()
         if "i" in self._flags and "u" in self._flags:
-            return f"(?i-f:{_write_character(character)})"
+            return f"[{_ALL_I}]" if character in _ALL_I else f"(?i-f:{_write_character(character)})"
         if "i" in self._flags and character.isascii() and character.isalpha():
             return f"[{character}{character.swapcase()}]"
         return _write_character(character)
@@ -246,7 +251,8 @@ class _Translation:
         if anchor in ("$", r"\Z"):
             return r"(?=\n?\Z)" if "d" in self._flags else rf"(?=(?:\r\n|[{ends}])?\Z){whole}"
         if anchor in (r"\b", r"\B") and "U" not in self._flags:
-            return f"(?a:{anchor})"
+            branches = (f"(?!{_WORD_AFTER})", f"(?={_WORD_AFTER})")
+            return f"(?(?<={_WORD_BEFORE}){'|'.join(branches if anchor == r'\b' else reversed(branches))})"
         return r"\Z" if anchor == r"\z" else anchor
 
     def _read_reference(self, found: re.Match[str]) -> str:

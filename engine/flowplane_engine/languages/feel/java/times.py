@@ -12,15 +12,15 @@ from flowplane_engine.languages.feel.temporal_text import count_time, parse_temp
 _DATE: Final = r"-?\d{4,9}-\d\d-\d\d"
 _MINUTES: Final = r"\d\d:\d\d"
 _SECONDS: Final = r":\d\d(?:\.\d{1,9})?"
-# Only without a zone, a point needs no digit after it, and a year may have more zeros before it.
-_LOCAL: Final = re.compile(rf"(?P<date>{_DATE}T(?!24))?(?(date)|T?){_MINUTES}(?::\d\d(?:\.\d{{0,9}})?)?", re.ASCII)
+_LOCAL: Final = re.compile(rf"(?:{_DATE}T(?!24)|T?){_MINUTES}(?:{_SECONDS})?", re.ASCII)
 _ZONED: Final = re.compile(
     rf"(?P<local>{_DATE}T(?!24){_MINUTES}(?:{_SECONDS})?|T?{_MINUTES}{_SECONDS})"
     r"(?:(?P<offset>Z|[-+]\d\d:\d\d)|@(?P<zone>(?:UTC|GMT|UT)?[-+]\d\d:\d\d(?::\d\d)?|(?!(?:UTC|GMT|UT)?[-+])[\w/+-]+))",
     re.ASCII,
 )
+_TIME_WITH_POINT: Final = re.compile(r"T?\d\d:\d\d:\d\d\.", re.ASCII)
 _ONLY_DATE: Final = re.compile(_DATE, re.ASCII)
-_EXTRA_ZEROS: Final = re.compile(r"^0+(?=\d{4,}-)")
+_NEEDLESS: Final = re.compile(r"^0+(?=\d{4,}-)|(?<=:\d\d:\d\d)\.\Z")
 _OFFSET: Final = re.compile(
     r"(?:UTC|GMT|UT)?(?P<sign>[-+])"
     r"(?P<hours>\d$|\d\d)(?:(?P<colon>:?)(?P<minutes>[0-5]\d)(?:(?P=colon)(?P<seconds>[0-5]\d))?)?",
@@ -28,20 +28,21 @@ _OFFSET: Final = re.compile(
 )
 _ZONES_NOT_IN_JAVA: Final = frozenset(("EST", "MST", "HST", "ROC", "Factory", "localtime", "posixrules"))
 _MONTHS: Final = re.compile(r"(?P<sign>-?)P(?=.)(?:(?P<years>-?\d{1,19})Y)?(?:(?P<months>-?\d{1,19})M)?", re.ASCII)
-_COUNT: Final = r"[-+]?\d{1,19}"
+_COUNT: Final = r"-?\d{1,19}"
 _DURATION: Final = re.compile(
-    rf"(?P<sign>[-+]?)P(?=.)(?:(?P<days>{_COUNT})D)?(?:T(?=.)(?:(?P<hours>{_COUNT})H)?(?:(?P<minutes>{_COUNT})M)?"
+    rf"(?P<sign>-?)P(?=.)(?:(?P<days>{_COUNT})D)?(?:T(?=.)(?:(?P<hours>{_COUNT})H)?(?:(?P<minutes>{_COUNT})M)?"
     rf"(?:(?P<seconds>{_COUNT})(?:[.,](?P<fraction>\d{{0,9}}))?S)?)?",
-    re.ASCII | re.IGNORECASE,
+    re.ASCII,
 )
+_PLUS: Final = re.compile(r"^\+(?=P)|(?<=[PDTHM])\+(?=\d)")
 
 
 def read_temporal(text: str) -> Temporal:
     """Read a date, a time, a date and time or a duration."""
-    if _ONLY_DATE.fullmatch(text):
+    if _ONLY_DATE.fullmatch(text) or _LOCAL.fullmatch(text):
         return parse_temporal(text)
-    if _LOCAL.fullmatch(text):
-        return parse_temporal(_EXTRA_ZEROS.sub("", text).removesuffix("."))
+    if _TIME_WITH_POINT.fullmatch(text):
+        return parse_temporal(text.removesuffix("."))
     if found := _ZONED.fullmatch(text):
         return _add_zone(parse_temporal(found["local"]), read_zone(found["offset"] or found["zone"]))
     if found := _MONTHS.fullmatch(text):
@@ -49,6 +50,19 @@ def read_temporal(text: str) -> Temporal:
     if found := _DURATION.fullmatch(text):
         return _count_nanoseconds(found)
     raise ValueError(f"{text[:100]!r} is not a date, time or duration that Camunda 7 reads")
+
+
+def normalize_literal(text: str) -> str:
+    """Return the usual form of a text that a model writes into its call, where Camunda 7 accepts more.
+
+    A duration of days and time may have small letters and a plus. A date and time without a zone may end in a
+    point, and its year may have more zeros before it.
+    """
+    duration = _PLUS.sub("", text.upper())
+    if text.isascii() and _DURATION.fullmatch(duration):
+        return duration
+    local = _NEEDLESS.sub("", text)
+    return local if _LOCAL.fullmatch(local) else text
 
 
 def read_zone(name: str) -> int | str:
@@ -91,4 +105,4 @@ def _count_nanoseconds(found: re.Match[str]) -> TimeDuration:
         total += -fraction if found["seconds"].startswith("-") else fraction
     if abs(total) >= 2**63 * SECOND:
         raise ValueError("the duration is out of range")
-    return TimeDuration(-total if found["sign"] == "-" else total)
+    return TimeDuration(-total if found["sign"] else total)
