@@ -33,3 +33,12 @@ def test_a_decisions_error_has_its_name_and_its_id():
 def test_a_result_without_quotes_gets_a_warning(result, count):
     (file,) = read_models("a.dmn", decisions(decision("risk", table(["total"], ["ok"], ["1", result], ["2", result]))))
     assert [f'write "{result}" with the quotes' in it.message for it in file.warnings] == [True] * count
+
+
+def test_quotes_are_no_advice_for_a_column_of_booleans():
+    model = decisions(decision("risk", table(["total"], ["ok"], ["1", "yes"])))
+
+    (file,) = read_models("a.dmn", model.replace(b'name="ok"', b'name="ok" typeRef="boolean"'))
+
+    (warning,) = file.warnings
+    assert warning.message.endswith("which is null unless a variable has that name.")

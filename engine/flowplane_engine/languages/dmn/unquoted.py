@@ -34,13 +34,11 @@ def list_unquoted(table: XmlElement, known_words: set[str]) -> Iterator[str]:
     seen = set()
     for number, rule in enumerate(children_of(table, "rule"), 1):
         for cell, column in zip(children_of(rule, "outputEntry"), children_of(table, "output"), strict=False):
-            if document.attribute(column, "typeRef").lower() in _WITHOUT_TEXTS:
-                continue
             # A description may come before the cell's text.
             text = document.text(cell[-1]) if len(cell) else ""
             if text not in seen and _WORDS.fullmatch(text) and known_words.isdisjoint(_WORD.findall(text)):
                 seen.add(text)
-                yield (
-                    f"has the result {shorten(text)} in rule {number}, which is null unless a variable has that name. "
-                    f'For a text, write "{shorten(text)}" with the quotes'
-                )
+                word = shorten(text)
+                problem = f"has the result {word} in rule {number}, which is null unless a variable has that name"
+                takes_text = document.attribute(column, "typeRef").lower() not in _WITHOUT_TEXTS
+                yield f'{problem}. For a text, write "{word}" with the quotes' if takes_text else problem

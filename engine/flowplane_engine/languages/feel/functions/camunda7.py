@@ -94,7 +94,7 @@ builtin(
 def _register_reader(name: str, *types: type) -> None:
     @builtin(f"{name}(from: string)", is_camunda7=True)
     def read(text: str) -> Temporal:
-        """A text must be of this very kind, so the date of a text with a time cannot be read."""
+        """`date` reads no text with a time, and `time` none with a day."""
         value = read_temporal(text)
         if not isinstance(value, types):
             raise ValueError(f"Camunda 7 does not read a {name} from the text of a {type_name(value)}")

@@ -129,10 +129,8 @@ def compile_call(
     if not fitting:
         raise ValueError(f"the function is {' or '.join([builtin.signature for builtin in builtins])}")
     # Camunda 7 takes a single value for a list only where a call may list the items or the lists.
-    is_variadic = fitting[0].takes_items or any(
-        it.is_repeated and list in (it.types or ()) for it in fitting[0].parameters
-    )
-    wraps = not is_camunda7 or (is_variadic and not names)
+    takes_lists = any(it.is_repeated and list in (it.types or ()) for it in fitting[0].parameters)
+    wraps = not is_camunda7 or ((fitting[0].takes_items or takes_lists) and not names)
     if name in _NULL_TESTS:
         arguments = [null_on_error(argument) for argument in arguments]
     if names:
