@@ -8,6 +8,7 @@ from console.manual.pages import INDEX
 
 # For people who cannot sign in.
 ACCOUNT_PAGE = "docs/run/account.md"
+WITHOUT_LOGIN_PAGE = "docs/build/camunda7-rest.md#clients-without-a-setting-for-a-login"
 # A page of the manual, and how the URL names that it explains begin. The longest beginning wins.
 TOPICS = {
     "docs/admin/former-engines.md": ("cluster_stop-former", "cluster_delete-former", "cluster_start-on-new"),
