@@ -19,7 +19,7 @@ from django.utils.functional import SimpleLazyObject
 from billing.pricing.status import AccountStatus
 from billing.selectors.service import find_rules, find_support
 from billing.selectors.status import get_status
-from console.manual.topics import ACCOUNT_PAGE, help_url, manual_url
+from console.manual.topics import ACCOUNT_PAGE, WITHOUT_LOGIN_PAGE, help_url, manual_url
 from console.navigation.links import Link, Navigation
 from console.navigation.tables import ACCOUNT_TABS
 from console.times import zone_named
@@ -117,6 +117,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "moment": timezone.now(),
         "company": _company_sign_in(),
         "account_help_url": partial(manual_url, ACCOUNT_PAGE),
+        "without_login_url": partial(manual_url, WITHOUT_LOGIN_PAGE),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
         "service_rules": find_rules,

@@ -13,7 +13,6 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console import samples
-from console.manual.topics import WITHOUT_LOGIN_PAGE, manual_url
 from console.views.common import no_store, organization_page
 from console.views.credentials import CredentialScope, client_files, load_scope, show_secret_once
 from provisioning.domain.releases import Feature, supports
@@ -85,7 +84,6 @@ def _page(request: HttpRequest, scope: CredentialScope, created: NewSecret | Non
     context |= {
         "scope": scope,
         "has_secret": created is not None,
-        "without_login_url": manual_url(WITHOUT_LOGIN_PAGE),
         "submission": uuid4(),
         "process": samples.PROCESS,
         "camunda7_process": samples.CAMUNDA7_PROCESS,
