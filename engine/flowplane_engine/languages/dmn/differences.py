@@ -24,9 +24,12 @@ _USES_LOCAL_TIME: Final = re.compile(r'\b(?:date and time|dateTime|now|today)\s*
 _STRING: Final = re.compile(r'"(?:[^"\\]|\\.)*"?')
 # A property, or a filter that may name one.
 _READS_PART: Final = re.compile(r"[\w\])](?:\.[^\W\d]|\[(?!-?\d++\]))|\bget value\b")
-_WRITES_VALUE: Final = re.compile(
-    r'\bstring\s*+\(\s*+(?![\d"@]|(?:decimal|date|time|duration|count|floor|round|today|now)\b)'
+_CALL_WITHOUT_DOUBLE: Final = (
+    r"(?:decimal|date|time|date and time|duration|count|floor|round[a-z ]*|today|now)\s*+\((?:[^()]|\([^()]*+\))*+\)"
 )
+# Unless its whole argument is a literal or such a call, `string` may get a Double.
+_WRITES_VALUE: Final = re.compile(rf'\bstring\s*+\(\s*+(?!(?:[\d.]++|@?""|{_CALL_WITHOUT_DOUBLE}(?:\.\w++)?)\s*+\))')
+_ROUNDS_TO_DOUBLE: Final = re.compile(r"\b(?:log|exp|stddev)\s*+\(|\*\*(?!\s*+-?\d++(?!\.))")
 _CONTEXT: Final = re.compile(r"(?<![$#])\{")
 # The `in` of a loop follows `for`, `some` or `every`.
 _LOOP: Final = re.compile(r"\b(?:for|some|every)\s++\w++\s++in\b")
@@ -66,6 +69,8 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
         yield Decisions.ORDER_OF_ENTRIES.describe()
     if _WRITES_VALUE.search(code):
         yield Decisions.STRING_OF_DOUBLE.describe()
+    if _ROUNDS_TO_DOUBLE.search(code):
+        yield Decisions.LAST_DIGIT.describe()
     if _READS_PART.search(code):
         yield Expressions.UNDECLARED_CLASSES.describe()
 

@@ -235,7 +235,11 @@ EXAMPLES = {
         decisions(table("it", "tags", {"b": "integer"}, [['"a" in ?', "1"]])),
         decisions(table("it", "tags", {"b": "integer"}, [['not("a" in cellInput)', "1"]])),
     ],
-    Decisions.STRING_OF_DOUBLE: [decisions(literal("it", "text", "string(amount * 3)"))],
+    Decisions.STRING_OF_DOUBLE: [
+        decisions(literal("it", "text", f"string({it})"))
+        for it in ("amount * 3", "3 * amount", "count(all) * amount", "count", "time")
+    ],
+    Decisions.LAST_DIGIT: [decisions(literal("it", "value", it)) for it in ("log(a)", "a ** 0.5", "2 ** years")],
     Decisions.ORDER_OF_ENTRIES: [decisions(literal("it", "first", "get entries(limits)[1]"))],
     Decisions.HIDDEN_INPUT: [
         decisions(table("it", "amounts", {"b": "integer"}, [["sum(?) > 100", "1"]])),

@@ -75,6 +75,7 @@ ALIKE = {
         table("it", "a", {"b": "integer"}, [["not([a..3], < b)", "1"], ["during(?, [1..3]) and count(?) > 1", "2"]])
     ),
     "a whole number as a text": decisions(literal("it", "text", "string(count(all))")),
+    "a whole power": decisions(literal("it", "area", "side ** 2")),
     "an annotation": decisions(table("it", "a", {"b": "integer"}, [["1", "1"]])).replace(
         b"</rule>", b"<annotationEntry><text>Large orders</text></annotationEntry></rule>"
     ),

@@ -511,9 +511,15 @@ class Decisions(Difference):
         warning="follows the offset if the date column {name} gets a text such as 2027-01-01T10:00:00Z. "
         "Camunda 7 ignores it. A Date, or a text without an offset, is the same in both",
     )
-    DETAILS_OF_VALUES = Unwarned(
+    LAST_DIGIT = Warned(
         "The last digit of `log`, `exp`, `stddev` or a fractional power can differ,",
-        "because Java does not always round it correctly. Also, a position beyond 2,147,483,647 does not wrap around, "
+        "because Java does not always round it correctly.",
+        place="a decision with such a calculation",
+        warning="has a logarithm, a power or a deviation whose last digit can differ from Camunda 7's: "
+        "round it, as in decimal(x, 10), if the decision compares it",
+    )
+    DETAILS_OF_VALUES = Unwarned(
+        "A position beyond 2,147,483,647 does not wrap around,",
         "and `split` does not cut an emoji in half.",
         reason=_DEPENDS_ON_VALUES,
     )
