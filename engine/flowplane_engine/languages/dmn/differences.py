@@ -10,7 +10,7 @@ from flowplane_engine.languages.bpmn.camunda7.difference_table import Decisions,
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.dmn.feel_differences import list_feel_differences
-from flowplane_engine.languages.dmn.logic_reader import children_of, name_of
+from flowplane_engine.languages.dmn.logic_reader import children_of, list_formulas, name_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,7 +52,7 @@ def list_differences(decision: XmlElement) -> Iterator[Finding]:
     columns = list(_list_columns(decision))
     for column in columns:
         yield from _describe_conversion(column)
-    texts = [document.text(it) for it in decision.iter("{*}text") if not it.getparent().tag.endswith("annotationEntry")]
+    texts = list_formulas(decision)
     yield from list_feel_differences(texts)
     if pattern := next(filter(None, map(_JAVA_CLASS.search, texts)), None):
         yield Expressions.JAVA_PATTERN.describe(pattern=repr(pattern[0]))

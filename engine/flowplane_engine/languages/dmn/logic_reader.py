@@ -311,6 +311,11 @@ class LogicReader:
         return ""
 
 
+def list_formulas(owner: XmlElement) -> list[str]:
+    """Return the texts of all cells and expressions. The annotation of a rule is prose."""
+    return [document.text(it) for it in owner.iter("{*}text") if not it.getparent().tag.endswith("annotationEntry")]
+
+
 def children_of(element: XmlElement, *kinds: str) -> list[XmlElement]:
     """Return the children of some kinds. Each version of DMN has its own namespace."""
     namespace = element.tag.rpartition("}")[0]

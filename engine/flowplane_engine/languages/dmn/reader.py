@@ -27,6 +27,7 @@ from flowplane_engine.languages.dmn.logic_reader import (
     RECENT_LOGIC,
     LogicReader,
     children_of,
+    list_formulas,
     name_of,
     variable_of,
 )
@@ -237,10 +238,9 @@ def _find_warnings(root: XmlElement, is_camunda7: bool) -> list[ModelWarning]:
         if is_camunda7:
             for code, text in list_differences(owner):
                 warn(owner, text, code)
-        for expression in owner.iter("{*}text"):
-            if not expression.getparent().tag.endswith("annotationEntry"):
-                for text in list_missing_names(document.text(expression)):
-                    warn(owner, text, WarningCode.MISSING_VALUE)
+        for formula in list_formulas(owner):
+            for text in list_missing_names(formula):
+                warn(owner, text, WarningCode.MISSING_VALUE)
         for text in declared.list_misread(owner):
             warn(owner, text, WarningCode.MISSING_VALUE)
         for table in owner.iter("{*}decisionTable"):
