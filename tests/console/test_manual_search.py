@@ -62,6 +62,8 @@ def test_a_question_leads_to_its_section(client):
         ("disk full", "when-the-disk-or-the-memory-is-full"),
         ("turn off cluster at night", "set-a-suspension-schedule"),
         ("hide sensitive variables", "encrypting-variables"),
+        ("firewall ports", "firewall-ports"),
+        ("keep API key out of BPMN", "secrets"),
         ("raise cluster limit", "raise-an-organizations-cluster-limit"),
     ],
 )
