@@ -12,6 +12,14 @@ from tests.node.process import NodeProcess
 from tests.waiting import wait_until
 
 SECRET = "the-secret-of-the-tests-with-enough-characters"
+# Under load, nodes that are current differ by far fewer records.
+_MIN_CAUGHT_UP = 1000
+
+
+def _count_unread(statuses):
+    """Count the records that one node has read, and another has not."""
+    by_node = ([partition["position"] for partition in status["partitions"]] for status in statuses)
+    return sum(max(positions) - min(positions) for positions in zip(*by_node, strict=False))
 
 
 class ObservedCluster(Client):
@@ -31,11 +39,16 @@ class ObservedCluster(Client):
         return [node.instances_started() for node in self.nodes.values()]
 
     def wait_until_healthy(self):
-        """Wait until all running nodes serve and agree on evenly spread leaders, and return these."""
+        """Wait until all running nodes serve and agree on evenly spread leaders, and return these.
+
+        A node that has lost its state reads the whole log again, so the wait goes on as long as it catches up.
+        """
+        lags = []
 
         def find_leaders():
             running = self.running
             statuses = [node.status() for node in running.values()]
+            lags.append(_count_unread(statuses))
             if any((status["state"], status["nodes"]) != ("serving", sorted(running)) for status in statuses):
                 return None
             first, *others = ([partition["leader"] for partition in status["partitions"]] for status in statuses)
@@ -43,7 +56,13 @@ class ObservedCluster(Client):
             is_settled = sum(loads) == self.partitions and max(loads) - min(loads) <= 1
             return is_settled and all(other == first for other in others) and dict(enumerate(first, 1))
 
-        return self.wait_until(find_leaders)
+        while True:
+            try:
+                return self.wait_until(find_leaders)
+            except AssertionError:
+                if not lags or max(lags) - lags[-1] < _MIN_CAUGHT_UP:
+                    raise
+                lags.clear()
 
     def wait_until_equal(self):
         """Wait until all running nodes have read the same records."""
