@@ -56,13 +56,19 @@ class ObservedCluster(Client):
             is_settled = sum(loads) == self.partitions and max(loads) - min(loads) <= 1
             return is_settled and all(other == first for other in others) and dict(enumerate(first, 1))
 
+        earlier_lag = None
         while True:
             try:
                 return self.wait_until(find_leaders)
             except AssertionError:
-                if not lags or max(lags) - lags[-1] < _MIN_CAUGHT_UP:
+                if not lags:
                     raise
-                lags.clear()
+                # Each round must end closer than the last one, which a node that begins again does not.
+                if earlier_lag is None:
+                    earlier_lag = max(lags)
+                if earlier_lag - lags[-1] < _MIN_CAUGHT_UP:
+                    raise
+                earlier_lag = lags[-1]
 
     def wait_until_equal(self):
         """Wait until all running nodes have read the same records."""

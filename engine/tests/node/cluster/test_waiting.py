@@ -18,6 +18,14 @@ class ReadingNode:
         return {"state": state, "nodes": [0, 1], "partitions": [{"leader": 0, "position": self.position}]}
 
 
+class RestartingNode(ReadingNode):
+    """Begins again before it has read the whole log."""
+
+    def status(self):
+        self.position %= 3 * self.speed
+        return super().status()
+
+
 class ImpatientCluster(ObservedCluster):
     """Each wait looks three times."""
 
@@ -43,3 +51,10 @@ def test_it_outlasts_a_node_that_catches_up():
 def test_it_ends_if_a_node_hardly_advances(speed):
     with pytest.raises(AssertionError, match="Timed out"):
         make_cluster(speed).wait_until_healthy()
+
+
+@pytest.mark.timeout(10)
+def test_it_ends_if_a_node_begins_again_and_again():
+    cluster = ImpatientCluster({0: ReadingNode(LOG_END, 0), 1: RestartingNode(0, 1000)}, 1)
+    with pytest.raises(AssertionError, match="Timed out"):
+        cluster.wait_until_healthy()
