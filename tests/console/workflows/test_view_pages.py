@@ -133,6 +133,12 @@ def test_the_filter_narrows_the_list_and_survives_paging(user, view, view_engine
     assert keys_in(first) + keys_in(text_of(user, url + following)) == keys[:0:-1]
 
 
+@pytest.mark.parametrize("cursor", ["x", "0_0"])
+def test_a_refused_or_empty_page_links_to_the_first_one(user, view, cursor):
+    page = text_of(user, f"{view}/messages?name=paid&cursor={cursor}")
+    assert f'id="first-page" href="{view}/messages?name=paid"' in page
+
+
 @pytest.mark.parametrize(
     ("path", "status", "sentence"),
     [
