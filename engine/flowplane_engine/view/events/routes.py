@@ -11,6 +11,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.events import schemas
+from flowplane_engine.view.events.cursors import make_cursor, translate_cursor
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.listing import MAX_TOTAL, Listing
@@ -54,27 +55,33 @@ def list_events(request: _Request, query: schemas.EventQuery) -> Page[schemas.Ev
     listing.filter("subject = ?", query.subject)
     listing.filter("id = ?", query.id)
     listing.filter_time("received_at", query.received_after, query.received_before)
-    page = listing.read(store.database, query, _EVENT)
+    is_descending = query.order != "asc"
+    cursor = translate_cursor(store.database, query.cursor, is_descending=is_descending)
+    page = listing.read(store.database, msgspec.structs.replace(query, cursor=cursor), _EVENT)
+    listed_count = len(page["items"])
     for item in page["items"]:
         item["time"] = item.pop("time_at")
     if request.may(Scope.READ_VARIABLES):
-        _add_data(store.database, page)
+        page["items"] = _add_data(store.database, page["items"])
     else:
         for item in page["items"]:
             del item["subject"]
+    if page["next_cursor"] or len(page["items"]) < listed_count:
+        page["next_cursor"] = make_cursor(store.database, page["items"][-1]["number"], is_descending=is_descending)
     return page
 
 
-def _add_data(database: sqlite3.Connection, page: Page[Any]) -> None:
+def _add_data(database: sqlite3.Connection, items: list[Any]) -> list[Any]:
+    """Return as many of the first items as fit into a page, with their data."""
     size = 0
-    for count, item in enumerate(page["items"], 1):
+    for count, item in enumerate(items, 1):
         (content,) = database.execute("SELECT content FROM events WHERE number = ?", (item["number"],)).fetchone()
         found = msgspec.json.decode(content, type=_Data)
         item |= {"data": found.data, **({"data_base64": found.data_base64} if found.data_base64 else {})}
         size += len(content)
-        if size > _MAX_PAGE_BYTES and count < len(page["items"]):
-            page |= {"items": page["items"][:count], "next_cursor": "{0}_{0}".format(item["number"])}
-            return
+        if size > _MAX_PAGE_BYTES:
+            return items[:count]
+    return items
 
 
 @route("GET", "event-types")
