@@ -25,14 +25,20 @@ class Head(NamedTuple):
     size: int = 0
 
 
+async def ask_leader(client: LogClient, name: str) -> dict[str, Any] | None:
+    """Return a stream's description by its leader, or None if there is no stream. Raises `RequestFailed`."""
+    stream = await describe_stream(client, name)
+    # Without a leader, any server may answer, from a replica that lags.
+    if stream and stream["config"]["num_replicas"] > 1 and not stream.get("cluster", {}).get("leader"):
+        raise RequestFailed("no leader")
+    return stream
+
+
 async def read_head(client: LogClient, name: str) -> Head:
     """Return how far a stream goes, which covers all that was acknowledged. Raises `RequestFailed`."""
-    if (stream := await describe_stream(client, name)) is None:
+    if (stream := await ask_leader(client, name)) is None:
         return Head()
     config, state = stream["config"], stream["state"]
-    # Without a leader, any server may answer, from a replica that lags.
-    if config["num_replicas"] > 1 and not stream.get("cluster", {}).get("leader"):
-        raise RequestFailed("no leader")
     first_at, last_at = (read_time(state[it]) if state["messages"] else 0 for it in ("first_ts", "last_ts"))
     return Head(config["description"], state["last_seq"], last_at, max(state["first_seq"], 1), first_at, state["bytes"])
 

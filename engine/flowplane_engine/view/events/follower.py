@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Progress
-    from flowplane_engine.storage.log.client import LogAccess
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
 
@@ -38,6 +37,9 @@ INSERT INTO uncounted_events VALUES (?1, ?2) ON CONFLICT (reader) DO UPDATE SET 
 class EventFollower:
     """All views store the records in the log's order, so an event has the same number in each.
 
+    A repeated event takes a number too, so reading records again changes the numbers of all later events. It also
+    brings deleted events back. Only a proven loss is a reason for it.
+
     Attributes:
         is_blocked: the file cannot take the next record.
     """
@@ -49,7 +51,7 @@ class EventFollower:
         self._history = history
         self._reading = asyncio.Lock()
         self._counts: dict[tuple[str, int], list[int]] = {}
-        self._verified: tuple[str, LogAccess | None] | None = None
+        self._verified: tuple[str, object] | None = None
 
     def find_position(self, stream: str) -> int:
         """Return the last record of an event log that is stored."""
@@ -88,17 +90,19 @@ class EventFollower:
 
     async def _verify(self, head: Head) -> bool:
         """Read all again if a log server has lost the last stored record, and given its position to another."""
-        progress = self._follower.progress
-        if self._verified == (head.id, progress.access):
+        if self._verified == (head.id, self._follower.connection):
             return True
         position, checksum = self._find_last(head.id)
         if checksum and position >= head.first:
-            found = await self._follower.fetch(EVENT_STREAM, position, 1)
-            if not found and (position <= head.last or not progress.is_active):
+            if found := await self._follower.fetch(EVENT_STREAM, position, 1):
+                is_lost = found[0][0] == position and zlib.crc32(found[0][1]) != checksum
+            elif position > head.last and await self._follower.ends_before(EVENT_STREAM, position):
+                is_lost = True
+            else:
                 return False
-            if not found or (found[0][0] == position and zlib.crc32(found[0][1]) != checksum):
+            if is_lost:
                 self._store_position(head.id, head.first - 1)
-        self._verified = head.id, progress.access
+        self._verified = head.id, self._follower.connection
         return True
 
     async def _read(self, head: Head, last_record: bytes) -> bool:

@@ -15,6 +15,7 @@ from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.client import LogClient, RequestFailed, make_tls_context
+from flowplane_engine.storage.log.ends import EndWatch
 from flowplane_engine.storage.log.server import USER
 from flowplane_engine.storage.log.stream import READ_RECORDS, stream_name
 from flowplane_engine.storage.records import RecordReader
@@ -100,6 +101,7 @@ class Follower:
         self._read_events = self._reports = self._reached_reports = 0
         self._client: LogClient | None = None
         self._access: LogAccess | None = None
+        self._ends = EndWatch()
         self._transaction_bytes = _READ_BYTES
         self._should_clear = False
         self._is_paused = False
@@ -134,6 +136,11 @@ class Follower:
     def positions(self) -> dict[int, int]:
         """The last record of each partition that is stored."""
         return {partition: projection.position for partition, projection in self._projections.items()}
+
+    @property
+    def connection(self) -> object:
+        """A value that changes whenever the log server may have restarted, even at the same address."""
+        return self.progress.access, self._client, self._client is not None and self._client.is_connected
 
     @property
     def needs_snapshot(self) -> bool:
@@ -362,9 +369,9 @@ class Follower:
             return True
         if projection.position > log.last:
             # A copy of another node's file may be ahead of this node.
-            if await self._fetch(partition, projection.position, 1):
-                return False
-            raise OtherLog
+            if await self.ends_before(stream_name(partition), projection.position):
+                raise OtherLog
+            return False
         if projection.checksum and projection.position >= log.first:
             messages = await self._fetch(partition, projection.position, 1)
             if not messages or (found := frames.unwrap(messages[0])) is None or found[0] != projection.position:
@@ -438,12 +445,20 @@ class Follower:
     async def fetch(
         self, stream: str, position: int, limit: int, max_bytes: int = _READ_BYTES
     ) -> list[tuple[int, bytes]]:
-        """Return a stream's next messages with their positions. Raises `RequestFailed`."""
+        """Return a stream's next messages with their positions, as far as any one replica has them.
+
+        Raises:
+            RequestFailed: no log server answers.
+        """
         try:
             return await (await self._connect()).read_numbered(stream, position, limit, max_bytes)
         except RequestFailed:
             self._access = None
             raise
+
+    async def ends_before(self, stream: str, position: int) -> bool:
+        """Return whether a stream has certainly never had a position, or has lost it. Raises `RequestFailed`."""
+        return await self._ends.ends_before(await self._connect(), stream, position)
 
     async def _connect(self) -> LogClient:
         if (access := self.progress.access) is None:
