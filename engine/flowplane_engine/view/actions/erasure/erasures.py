@@ -60,7 +60,7 @@ _OLD_DATA: Final = (
     "Node {} keeps data for a rollback, or a damaged file that was set aside. "
     "If this lasts, ask an operator to delete it."
 )
-_NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
+_NOT_PURGED: Final = "The logs wait until the engine accepts new work. All its nodes also need engine 1.7.0 or later."
 _CELLS_NOT_PURGED: Final = "The logs wait until all cells run, and accept new work."
 
 
