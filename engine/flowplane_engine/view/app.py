@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.protocol.key_variables import KeyVariable
 from flowplane_engine.protocol.messages import FOLDER, Section
 from flowplane_engine.view.actions.erasure.erasures import Erasures
+from flowplane_engine.view.actions.erasure.originals import ErasedOriginals
 from flowplane_engine.view.actions.manual.first_attempts import FirstAttempts
 from flowplane_engine.view.actions.repairs.handover import Handover
 from flowplane_engine.view.actions.repairs.previews import Previews
@@ -67,6 +68,7 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Command, Progress, Response, ViewSettings
     from flowplane_engine.protocol.versions import ReadVersions, Versions
+    from flowplane_engine.view.events.store import RemoveOriginals
     from flowplane_engine.view.settings.replication.replicator import Replicator
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -103,7 +105,8 @@ class View:
         self.cells = CellViews(lambda: self.follower.progress.cells, send_to_cell)
         self.events = EventStore(self.follower, settings)
         self.scans = Scans(database, self.events.list_databases, (add_error_functions, add_wait_functions))
-        self.event_follower = EventFollower(self.events, self.follower, database)
+        self._originals = ErasedOriginals()
+        self.event_follower = EventFollower(self.events, self.follower, database, self._prepare_removal)
         self.follower.others.append(self.event_follower.follow)
         shared = SharedRows(database, self.cells)
         holds = Holds(shared)
@@ -178,6 +181,9 @@ class View:
         if self.settings.is_test:
             return 0
         return self.follower.progress.now
+
+    async def _prepare_removal(self) -> RemoveOriginals:
+        return await self._originals.prepare(self.erasures.list_with_restored, self._replicator)
 
     def reload(self) -> None:
         """As a standby, read the settings again."""

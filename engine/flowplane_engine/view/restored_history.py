@@ -10,6 +10,7 @@ import logging
 import shutil
 import sqlite3
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -17,6 +18,7 @@ import msgspec
 
 from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.protocol.entries import EXPORTED
+from flowplane_engine.protocol.erasures import decode_erasures
 from flowplane_engine.protocol.history import (
     HISTORY_COPY,
     ORIGINALS,
@@ -30,9 +32,11 @@ from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.errors import LogDamaged
 from flowplane_engine.storage.records import RecordReader, StoredBatch
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
-from flowplane_engine.storage.versions import RESTORED_HISTORY
+from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY
+from flowplane_engine.support.file_errors import read_unless_lost
 from flowplane_engine.support.files import rename_durably
 from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.view.actions.erasure.originals import ErasedOriginals
 from flowplane_engine.view.events.restoring import restore_events
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
@@ -118,7 +122,15 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
             damage.add(LossKind.INSTANCES if ended else LossKind.LOG_ENDS, ended or 1)
             tables.clear_tables(database)
         follower = Follower(database, progress)
-        yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database, losses)
+        erasures = decode_erasures(read_unless_lost(restored.parent / RESTORED_ERASURES))
+        yield from restore_events(
+            restored,
+            plan.until,
+            partial(EventStore, follower, settings),
+            database,
+            losses,
+            ErasedOriginals(erasures).remove,
+        )
         if plan.is_move:
             _drop_outdated_tables(database, settings.origin)
         else:

@@ -39,10 +39,12 @@ CREATE TABLE IF NOT EXISTS event_types (source TEXT, type TEXT, count INT, last_
 PRAGMA user_version = {FORMAT};
 COMMIT;
 """
-# The last stored record of each event log, and the new events that each Kafka source has not counted yet.
+# The last stored record of each event log, the new events that each Kafka source has not counted yet, and the erasures
+# of which a later event has replaced one (`view.actions.erasure.originals`).
 _ADDED_TABLES: Final = """
 CREATE TABLE IF NOT EXISTS event_logs (id TEXT PRIMARY KEY, position INT, checksum INT) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS uncounted_events (reader TEXT PRIMARY KEY, count INT) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS erasures_to_finish (id TEXT PRIMARY KEY) WITHOUT ROWID;
 """
 
 

@@ -20,11 +20,11 @@ from flowplane_engine.view.history.losses import LossCounter
 from flowplane_engine.view.history.tables.database import transaction
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Progress
-    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.events.store import EventStore, RemoveOriginals
     from flowplane_engine.view.history.follower import Follower
 
 _READ_RECORDS: Final = 500
@@ -32,6 +32,10 @@ _READ_RECORDS: Final = 500
 _REMEMBERED_COUNTS: Final = 2000
 _ADD_UNCOUNTED: Final = """
 INSERT INTO uncounted_events VALUES (?1, ?2) ON CONFLICT (reader) DO UPDATE SET count = count + ?2"""
+
+
+class _Repetition(Exception):
+    """A record repeats a stored event, which may be erased."""
 
 
 class EventFollower:
@@ -44,11 +48,19 @@ class EventFollower:
         is_blocked: the file cannot take the next record.
     """
 
-    def __init__(self, store: EventStore, follower: Follower, history: sqlite3.Connection) -> None:
+    def __init__(
+        self,
+        store: EventStore,
+        follower: Follower,
+        history: sqlite3.Connection,
+        prepare_removal: Callable[[], Awaitable[RemoveOriginals]],
+    ) -> None:
+        """`prepare_removal` is called after records were read that repeat an event, and before they are stored."""
         self.is_blocked = False
         self._store = store
         self._follower = follower
         self._history = history
+        self._prepare_removal = prepare_removal
         self._reading = asyncio.Lock()
         self._counts: dict[tuple[str, int], list[int]] = {}
         self._verified: tuple[str, object] | None = None
@@ -126,10 +138,16 @@ class EventFollower:
                 self._store_position(head.id, first - 1)
             elif not records or not self._store.has_space:
                 return False
-            self._store_records(head.id, records)
+            try:
+                self._store_records(head.id, records, None)
+            except _Repetition:
+                self._store_records(head.id, records, await self._prepare_removal())
         return True
 
-    def _store_records(self, stream: str, records: Sequence[tuple[int, bytes]]) -> None:
+    def _store_records(
+        self, stream: str, records: Sequence[tuple[int, bytes]], remove_originals: RemoveOriginals | None
+    ) -> None:
+        """Without `remove_originals`, a repeated event raises `_Repetition`, and nothing is stored."""
         counts: dict[tuple[str, int], list[int]] = {}
         with transaction(database := self._store.database):
             for expected, (position, record) in enumerate(records, self.find_position(stream) + 1):
@@ -137,7 +155,11 @@ class EventFollower:
                     break
                 added = counts[stream, position] = []
                 for batch in decode_record(record):
+                    if remove_originals:
+                        remove_originals(database, batch)
                     added.append(self._store.add(batch.events, batch.received_at))
+                    if added[-1] < len(batch.events) and not remove_originals:
+                        raise _Repetition
                     if batch.reader:
                         database.execute(_ADD_UNCOUNTED, (batch.reader, added[-1]))
                 self._store_position(stream, position, zlib.crc32(record))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.events.store import EventStore, RemoveOriginals
     from flowplane_engine.view.history.losses import LossCounter
 
 _AT_ONCE: Final = 100
@@ -31,6 +31,7 @@ def restore_events(
     open_store: Callable[[], EventStore],
     history: sqlite3.Connection,
     losses: LossCounter,
+    remove_originals: RemoveOriginals,
 ) -> Iterator[None]:
     """A restore in place keeps later events, which have happened all the same. Yields between transactions."""
     data = restored.parent
@@ -59,6 +60,7 @@ def restore_events(
                     if has_gap:
                         _note_gap(store, history, batch.received_at, losses)
                     if since <= batch.received_at <= (until or batch.received_at):
+                        remove_originals(store.database, batch)
                         store.add(batch.events, batch.received_at)
                     has_gap = False
             has_gap |= not record

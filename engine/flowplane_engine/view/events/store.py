@@ -19,8 +19,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from flowplane_engine.protocol.events.cloudevents import Event
+    from flowplane_engine.protocol.events.records import Batch
     from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.history.follower import Follower
+
+# Deletes those stored events that must not make repetitions of a batch's events, in the caller's transaction.
+type RemoveOriginals = Callable[[sqlite3.Connection, Batch], None]
 
 _ADD: Final = (
     "INSERT OR IGNORE INTO events (source, id, type, subject, time, received_at, content) VALUES (?, ?, ?, ?, ?, ?, ?)"

@@ -68,6 +68,31 @@ def test_it_is_refused_if_its_event_is_gone_and_another_has_its_number(tmp_path,
     assert refusal.detail.endswith("Begin again with the first page.")
 
 
+def store_each_second(folder, offset):
+    scenario = store(folder, offset, count=0)
+    for number in range(8):
+        scenario.wait(1)
+        add(scenario, event(number))
+    return scenario
+
+
+def test_it_is_refused_if_its_event_is_gone_and_its_time_does_not_fit(tmp_path, order):
+    views = [store_each_second(tmp_path / "first", 1), store_each_second(tmp_path / "second", 50)]
+    pages = [read_first_page(it, order) for it in views]
+    for other, (last, cursor) in zip(reversed(views), pages, strict=True):
+        erase(other, last)
+        assert other.request("events", order=order, cursor=cursor).status == 400
+
+
+def test_it_is_refused_if_its_event_is_over_10000_events_away(tmp_path, order):
+    _, cursor = read_first_page(store(tmp_path / "first"), order)
+    other = store(tmp_path / "second", count=0)
+    for batch in range(11):
+        add(other, [event(f"{batch}-{number}") for number in range(1000)])
+    add(other, [event(number) for number in range(8)])
+    assert other.request("events", order=order, cursor=cursor).status == 400
+
+
 def test_the_views_of_release_0_5_0_and_of_this_one_read_each_others_cursors(tmp_path, order):
     scenario = store(tmp_path)
     last, cursor = read_first_page(scenario, order)

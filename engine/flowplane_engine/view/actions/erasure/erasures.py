@@ -19,6 +19,7 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.view.actions.erasure.cleanings import Cleaning, CleaningProgress, Cleanings
 from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_capacity, make_id
 from flowplane_engine.view.actions.erasure.eraser import Eraser, send_purge
+from flowplane_engine.view.actions.erasure.originals import forget_erasures_to_finish, list_erasures_to_finish
 from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
 from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
 from flowplane_engine.view.actions.erasure.search import Search, find_deletable, list_quoted_places, name_deletion
@@ -254,8 +255,21 @@ class Erasures:
         noted = [it for it in ids if not self.entries[it].erased_at]
         self._database.executemany("DELETE FROM reopened_erasures WHERE id = ?", zip(noted))
 
+    def _take_over_replaced_events(self) -> None:
+        """Apply those erasures again of which a later event has replaced one, because no search finds that any more."""
+        if not self._events.exists:
+            return
+        ids = list_erasures_to_finish(self._events.database) & {it.id for it in self._list_due()}
+        if ids:
+            self._erased_mark = ""
+            self._rewritten -= ids
+            self._database.execute("DELETE FROM applied_erasures")
+            self._database.executemany("REPLACE INTO reopened_erasures VALUES (?)", zip(ids))
+            forget_erasures_to_finish(self._events.database, ids)
+
     async def apply(self) -> None:
         """Take the next step in this view's files."""
+        self._take_over_replaced_events()
         self._reopen()
         with suppress(OSError):
             self._collector.close_if_due(self.entries)

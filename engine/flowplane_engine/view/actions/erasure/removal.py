@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -100,7 +100,7 @@ def remove_events(database: sqlite3.Connection, numbers: Iterable[int]) -> None:
     if has_cases(database):
         query = f"{_STEPS} WHERE instance IS NULL AND origin {_LISTED}"
         remove_steps(database, database.execute(query, listed).fetchall())
-    with transaction(database):
+    with _join_transaction(database):
         types = database.execute(f"SELECT source, type FROM events WHERE number {_LISTED}", listed).fetchall()
         database.execute(f"DELETE FROM events WHERE number {_LISTED}", listed)
         database.executemany("UPDATE event_types SET count = count - 1 WHERE (source, type) = (?, ?)", types)
@@ -114,9 +114,13 @@ def remove_steps(database: sqlite3.Connection, steps: Iterable[tuple[Any, ...]])
         (monitor,) = database.execute("SELECT monitor FROM monitor_cases WHERE number = ?", step[:1]).fetchone()
         by_monitor.setdefault(monitor, []).append(StepId(*step))
     for monitor, removed in by_monitor.items():
-        with transaction(database):
+        with _join_transaction(database):
             Cases(database, monitor).change((), removed)
             delete_unused_names(database, monitor)
+
+
+def _join_transaction(database: sqlite3.Connection) -> AbstractContextManager[None]:
+    return nullcontext() if database.in_transaction else transaction(database)
 
 
 def list_quotes(stall: dict[str, Any]) -> set[str]:

@@ -241,6 +241,16 @@ class Search:
                 keys = ((number, read_key(it) if column == "content" else it, time) for number, it, time in rows)
                 yield [number for number, key, time in keys if self.names(key, time, path)]
 
+    def list_naming_event(self, database: sqlite3.Connection, number: int) -> set[str]:
+        """Return the ids of the erasures for which `find_events` would yield a stored event. This resets `matched`."""
+        self.matched = set()
+        for path in self._event_keys:
+            column, read_key = locate_key(path)
+            query = f"SELECT {column}, received_at FROM events WHERE number = ?"
+            value, time = database.execute(query, (number,)).fetchone()
+            self.names(read_key(value) if column == "content" else value, time, path)
+        return self.matched
+
     def find_steps(self, database: sqlite3.Connection) -> Iterator[list[tuple[Any, ...]]]:
         """Yield the ids of the monitors' steps. These may have outlived their events and instances."""
         if not has_cases(database):

@@ -51,10 +51,7 @@ class Files(Part):
 
     def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
-        if content:
-            wanted = msgspec.msgpack.decode(content, type=dict[str, bytes])
-        else:
-            wanted = {}
+        wanted = split_entry(content)
         present = self._read_files(entry_id)
         folder = self._find_folder(entry_id)
         if origin is Origin.REPLICA:
@@ -96,6 +93,11 @@ class Files(Part):
                     msgspec.json.decode(text := file.read_bytes(), type=list[msgspec.Raw])
                     files[file.name] = text
         return files
+
+
+def split_entry(content: bytes) -> dict[str, bytes]:
+    """Return the files of an entry by their names."""
+    return msgspec.msgpack.decode(content, type=dict[str, bytes]) if content else {}
 
 
 def _can_read(file: Path) -> bool:

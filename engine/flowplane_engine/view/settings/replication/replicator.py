@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from flowplane_engine.protocol.entries import LEASE, Lease, Mark, ReadEntries, Replica, WriteEntries
+from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.view.settings.replication.mirror import Mirror
 from flowplane_engine.view.settings.replication.part import Origin, Part, write_entries
@@ -102,6 +103,24 @@ class Replicator:
         with suppress(OSError):
             if replica is not None and self.mirror.can_take(replica):
                 self.mirror.take(self._parts.values(), replica)
+
+    async def read_if_newer(self, name: str) -> bytes:
+        """Return an entry if the log servers may have a change that this view lacks, and otherwise nothing.
+
+        An active view asks too, because it learns only at its next write that another one has taken the lease.
+
+        Raises:
+            RequestFailed: the log servers do not answer a standby. An active view goes on with what it has.
+        """
+        if self._lease is None:
+            return b""
+        replica = await self._ask(ReadEntries(after=self._head or self.mirror.seen))
+        if replica is None and self.is_in_use:
+            return b""
+        if replica is None:
+            raise RequestFailed("the settings cannot be read")
+        content = {it.name: it.content for it in replica.entries}.get(name)
+        return zlib.decompress(content) if content else b""
 
     async def confirm(self) -> None:
         """Return when a majority of the log servers has all changes so far."""
