@@ -4,7 +4,7 @@ import re
 
 import pytest
 from tests.view.events.sending import event
-from tests.view.events.test_store import DAY_SECONDS, MEGABYTE, add, ids, start_view, trim
+from tests.view.events.storing import DAY_SECONDS, MEGABYTE, add, ids, start_view, trim
 
 # The events 0 to 7 are stored, and a first page has four of them.
 REST = {"asc": list("4567"), "desc": list("3210")}

@@ -7,42 +7,19 @@ import tracemalloc
 from contextlib import closing
 
 import pytest
-from flowplane_engine.protocol.messages import EVENTS_FILE, ViewSettings
+from flowplane_engine.protocol.messages import EVENTS_FILE
 from flowplane_engine.view.events.file import EventsDamaged
-from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.events.retention import share_disk
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.monitors.cases import Step
 from flowplane_engine.view.monitors.names import Activity
 from tests.view.events.sending import connect_intake, counts_of, deliver, event, to_question
-from tests.view.scenario import ViewScenario
-
-MEGABYTE = 2**20
-DAY_SECONDS = 86_400
-
-
-def start_view(folder):
-    return ViewScenario(settings=ViewSettings(str(folder)))
+from tests.view.events.storing import DAY_SECONDS, MEGABYTE, add, ids, start_view, trim
 
 
 @pytest.fixture
 def scenario(tmp_path):
     return start_view(tmp_path)
-
-
-def add(scenario, body):
-    response = deliver(scenario, body)
-    assert response.status == 200, response.detail
-    return counts_of(json.loads(response.body))
-
-
-def trim(scenario, max_bytes):
-    list(
-        delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.free_space, scenario.losses)
-    )
-
-
-def ids(scenario, **parameters):
-    return [item["id"] for item in scenario.ask("events", **parameters)["items"]]
 
 
 def types(scenario):

@@ -16,6 +16,7 @@ from flowplane_engine.view.history.tables.database import clear_tables
 from msgspec.structs import replace
 from tests.languages.bpmn.build import call, catch, end, message, process, service_task, start
 from tests.languages.dmn.build import DISCOUNT
+from tests.view.actions.erasure.applying import apply, dump
 from tests.view.monitors.scenario import MonitorScenario
 
 ANN = "änn.o'neil@example.org"
@@ -36,24 +37,11 @@ def run(scenario, variables=None, **options):
     return key
 
 
-def apply(scenario):
-    scenario.catch_up()
-    scenario.view.erasures.is_active = True
-    asyncio.run(scenario.view.erasures.apply())
-    scenario.catch_up()
-
-
 def erase(scenario, **body):
     scenario.catch_up()
     report = scenario.change(path="erasures", **body)
     apply(scenario)
     return report
-
-
-def dump(scenario):
-    files = scenario.database, scenario.view.events.database
-    query = "SELECT name FROM sqlite_master WHERE type = 'table'"
-    return repr([it.execute(f"SELECT * FROM {name}").fetchall() for it in files for (name,) in it.execute(query)])
 
 
 def test_a_business_id_outlives_a_snapshot_and_needs_the_right_to_read_variables(scenario):

@@ -19,10 +19,10 @@ from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.events.file import open_events
 from flowplane_engine.view.restored_history import open_history
 from tests.core.scenario import NOON
-from tests.view.actions.erasure.test_erasures import apply, dump
+from tests.view.actions.erasure.applying import apply, dump
 from tests.view.events.sending import counts_of, deliver, event
 from tests.view.monitors.scenario import MonitorScenario
-from tests.view.test_lease import FailingView, run
+from tests.view.shared_entries import FailingView, run
 
 
 def send(scenario, *events):
