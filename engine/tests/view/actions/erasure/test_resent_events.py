@@ -1,7 +1,6 @@
 """An erased event that is sent again stays, whether or not a view has applied the erasure by then."""
 
 import asyncio
-import json
 from contextlib import closing
 
 import msgspec
@@ -14,20 +13,17 @@ from flowplane_engine.protocol.history import EVENT_RECORDS, REPLAY_PLAN, Partit
 from flowplane_engine.protocol.messages import FOLDER, ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY
+from flowplane_engine.view.actions.erasure import erasures
 from flowplane_engine.view.actions.erasure.originals import list_erasures_to_finish
 from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.events.file import open_events
 from flowplane_engine.view.restored_history import open_history
 from tests.core.scenario import NOON
 from tests.view.actions.erasure.applying import apply, dump
-from tests.view.events.sending import counts_of, deliver, event
+from tests.view.events.sending import event
+from tests.view.events.storing import add
 from tests.view.monitors.scenario import MonitorScenario
 from tests.view.shared_entries import FailingView, run
-
-
-def send(scenario, *events):
-    """Return how many were accepted and repeated."""
-    return counts_of(json.loads(deliver(scenario, list(events)).body))
 
 
 def list_events(scenario):
@@ -39,15 +35,15 @@ def list_events(scenario):
 def test_it_replaces_the_erased_one_and_other_repetitions_are_dropped(tmp_path, members, is_applied_first):
     scenario = MonitorScenario(tmp_path)
     scenario.define(event_key="data.mail" if "data" in members else "subject")
-    send(scenario, event("a", "secret", **members), event("b", "placed", subject="bob"))
+    add(scenario, [event("a", "secret", **members), event("b", "placed", subject="bob")])
     scenario.catch_up()
     scenario.change(path="erasures", business_key="ann")
     if is_applied_first:
         apply(scenario)
     scenario.wait(1)
 
-    assert send(scenario, event("b", "again", subject="ann"), event("a", "resent", **members)) == (1, 1)
-    assert send(scenario, event("a", "third", **members)) == (0, 1)
+    assert add(scenario, [event("b", "again", subject="ann"), event("a", "resent", **members)]) == (1, 1)
+    assert add(scenario, event("a", "third", **members)) == (0, 1)
     apply(scenario)
 
     assert list_events(scenario) == [(2, "b", "placed"), (4, "a", "resent")]
@@ -57,19 +53,21 @@ def test_it_replaces_the_erased_one_and_other_repetitions_are_dropped(tmp_path, 
 
 def test_one_that_has_arrived_before_the_erasure_is_a_repetition_even_if_it_is_read_later(tmp_path):
     scenario = MonitorScenario(tmp_path)
-    send(scenario, event("a", subject="ann"))
+    add(scenario, event("a", subject="ann"))
     scenario.catch_up()
     scenario.change(path="erasures", business_key="ann")
 
-    assert send(scenario, event("a", subject="bob")) == (0, 1)
+    assert add(scenario, event("a", subject="bob")) == (0, 1)
     apply(scenario)
 
     assert list_events(scenario) == []
 
 
-def test_an_erased_one_that_is_read_late_and_replaced_leaves_no_byte(tmp_path):
+def test_an_erased_one_that_is_read_late_and_replaced_leaves_no_byte(tmp_path, monkeypatch):
+    # The test ends each rest before a rewrite itself, however slow the machine is.
+    monkeypatch.setattr(erasures, "_REPLICATION_SECONDS", 3600)
     scenario = MonitorScenario(tmp_path)
-    send(scenario, event("b"))
+    add(scenario, event("b"))
     scenario.catch_up()
     report = scenario.change(path="erasures", business_key="ann")
     apply(scenario)
@@ -77,9 +75,9 @@ def test_an_erased_one_that_is_read_late_and_replaced_leaves_no_byte(tmp_path):
     scenario.view.erasures._rests_until = 0
     apply(scenario)
     assert scenario.view.erasures.list_rewritten() == (report["id"],)
-    send(scenario, event("a", subject="ann", data="canary " * 1000))
+    add(scenario, event("a", subject="ann", data="canary " * 1000))
     scenario.wait(1)
-    send(scenario, event("a", "resent", subject="ann"))
+    add(scenario, event("a", "resent", subject="ann"))
 
     apply(scenario)
     assert scenario.view.erasures.list_rewritten() == ()
